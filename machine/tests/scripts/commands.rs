@@ -9,11 +9,11 @@ use serverv2_machine::{
     AbandonBattle, AbortBattle, AccessChange, ActivatePack, AppendInput, BanTarget, Blob,
     ChangeAccess, ClaimGuest, Clocks, CloseSession, Command, CreateGuestWithTokens, CreatePlayer,
     Digest, DrainNode, EndBattle, EndBattleWithReason, EndReason, EndSessions, ErasePlayer,
-    FIRST_LEVEL, FailBattle, ForgetNode, Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason,
+    FailBattle, ForgetNode, Incarnation, Input, JoinQueue, LATEST_LEVEL, LeaveQueue, LeaveReason,
     LiftBan, LimitBattles, MoveBattles, NanoId, NodeGone, NodeUp, OpenSession, Outcome,
-    PauseClocks, ProtectGuest, PutBan, RaiseLevel, ReassignBattles, RefreshTokens, RenamePlayer,
-    RevokeToken, SaveCheckpoint, Score, Seat, Seats, SetEngines, SocketId, Spectate, Standing,
-    StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
+    PauseClocks, ProtectGuest, PutBan, QueueConfig, RaiseLevel, ReassignBattles, RefreshTokens,
+    RenamePlayer, RevokeToken, RuleSetChoice, SaveCheckpoint, Score, Seat, Seats, SetEngines,
+    SocketId, Spectate, Standing, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -149,7 +149,7 @@ impl World {
         }
         let packs = args.take_key("packs").unwrap_or("starter");
         let packs = packs.split('/').filter(|name| !name.is_empty()).map(pack).collect();
-        let level = args.take_key("level").map_or(Ok(FIRST_LEVEL), number)?;
+        let level = args.take_key("level").map_or(Ok(LATEST_LEVEL), number)?;
         Ok(NodeUp { packs, level, grace_ms }.into())
     }
 
@@ -191,7 +191,8 @@ impl World {
                 };
                 let turn_s = args.take_key("turn").map_or(Ok(30), number)?;
                 let clocks = Clocks::live(turn_s, 900, 20_000);
-                JoinQueue { session, socket, team, clocks }.into()
+                let join = JoinQueue { session, socket, team, clocks };
+                self.join(join, (QueueConfig::casual(), RuleSetChoice::Legacy), args)?
             }
             "abandon" => AbandonBattle { session, socket }.into(),
             _ => return Err(format!("unknown command {name}").into()),

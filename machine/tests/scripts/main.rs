@@ -3,12 +3,16 @@
 //! A script's commands become proposals. Below each block are the state machine's replies and effects.
 //! `UPDATE_GOLDENFILES=1` regenerates them; review the diff.
 //!
+//! A script runs at the latest feature level. Those in `replay` begin at the first level instead, and raise it with
+//! `raise N` or `(start level=N)`. There, `join` and `queue` give the command of that level.
+//!
 //! Naming conventions:
 //!
 //! * `ann/1` is session 1 of player ann, connected by socket `ann-1` unless specified otherwise.
 //! * Rooms are r1, r2, … in creation order, and private rooms are p1, p2, ….
 //! * Tokens are t1, t2, … in order of issue, with the access token of a pair first.
 //! * Packs are named by a word. Names of scripted packs start with `own-`.
+//! * The output of a join or a start omits the default queue and the pack `starter`.
 //! * A prefix such as `n2:` names the proposing node; the default is n1.
 //! * `(start ann bob)` starts n1 and n2 with the pack `starter` and connects these players to n1,
 //!   with tokens if `auth=token` is given.
@@ -56,7 +60,7 @@ macro_rules! areas {
     )*};
 }
 
-areas! { absences bans checks codes correspondence erasing queues nodes external packs private_rooms players ratings rematches reports results seats sessions matchmaking rooms battles dedup snapshot tokens }
+areas! { absences bans checks codes correspondence erasing queues nodes external packs private_rooms players ratings rematches replay reports results seats sessions matchmaking rooms battles dedup snapshot tokens }
 
 fn run_area(area: &str) {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);
@@ -66,6 +70,7 @@ fn run_area(area: &str) {
     assert!(!paths.is_empty(), "no scripts in {}", dir.display());
     for path in paths {
         println!("{}", path.display());
-        goldenscript::run(&mut World::default(), path).unwrap();
+        let mut world = if area == "replay" { World::default() } else { World::at_latest_level() };
+        goldenscript::run(&mut world, path).unwrap();
     }
 }

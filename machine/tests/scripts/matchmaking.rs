@@ -2,8 +2,7 @@
 //!
 //! `queue ann/1 ranked` joins the queue of that rule set. `casual` is first come, first served; `ranked` pairs by rating
 //! and allows one battle per player at a time; `steady` uses Glicko-2; `table` has 2 to 4 seats, and `pairs` two sides of
-//! two. Private rooms are named p1, p2, … in creation
-//! order. With `for=PACK`, a join or a start names the pack against which its teams were validated.
+//! two. The teams of a join or a start are validated against the active pack, or against that of `for=PACK`.
 
 use std::fmt::Write as _;
 
@@ -11,11 +10,10 @@ use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
     Added, BlockPlayer, ChangePrivateRoom, CheckedTeam, Clocks, CodeHash, Command, DeclineRematch,
     HashedPassword, JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine,
-    MarkRatingsStored, OpenPersistentRoom, OpenPrivateRoom, Pairing, PrivateRoomChange,
+    MarkRatingsStored, OpenPersistentRoom, OpenPrivateRoom, PackRef, Pairing, PrivateRoomChange,
     PrivateRoomCode, PrivateRoomConfig, QueueConfig, Rating, RatingSystem, RatingWindow,
-    RatingsView, Readmission, RecheckTicket, RuleSetChoice, RuleSetId, SEATING_LEVEL, Seat,
-    SeatRange, Seating, SessionKey, Sides, StartCheckedPrivateRoom, StartPrivateRoom, Terms,
-    WallTime,
+    RatingsView, Readmission, RecheckTicket, RuleSetChoice, RuleSetId, Seat, SeatRange, Seating,
+    SessionKey, Sides, StartCheckedPrivateRoom, StartPrivateRoom, Terms, WallTime,
 };
 
 use crate::packs::pack;
@@ -48,9 +46,9 @@ pub(crate) fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
 }
 
 /// Reads `seats=MIN-MAX` or `seats=COUNT`.
-pub(crate) fn terms(
+pub(crate) fn terms<const LEVEL: u32>(
     args: &mut ArgumentConsumer<'_>,
-) -> Result<Added<Terms, SEATING_LEVEL>, ScriptError> {
+) -> Result<Added<Terms, LEVEL>, ScriptError> {
     let text = args.take_key("seats").unwrap_or("2");
     let (min, max) = text.split_once('-').unwrap_or((text, text));
     let seats = SeatRange::new(number(min)?, number(max)?).ok_or("invalid seats")?;
@@ -109,24 +107,7 @@ impl World {
                 let watches = args.next_pos().is_some();
                 JoinPrivateRoom { session, code, password, packs, assets: None, watches }.into()
             }
-            "start-private-room" => {
-                let team = args.take_key("team").map(Into::into);
-                let rule_set = args.take_key("rules").unwrap_or("casual").parse()?;
-                let start = StartPrivateRoom {
-                    session,
-                    team,
-                    rule_set,
-                    clocks: CLOCKS,
-                    rules: Added::default(),
-                    terms: terms(args)?,
-                };
-                let Some(pack) = args.take_key("for").map(pack) else { return Ok(start.into()) };
-                // `checked=TEXT` is the other player's team as the host's node saw it.
-                let stored = args.take_key("checked").unwrap_or("[]");
-                let other = self.player(positional(args)?);
-                let others = vec![CheckedTeam::new(other, stored, "[2]".into())];
-                StartCheckedPrivateRoom { start, pack, others }.into()
-            }
+            "start-private-room" => self.start_private_room(session, args)?,
             "recheck" => {
                 let pack = pack(args.take_key("for").ok_or("for=PACK is missing")?);
                 let current = self.machine.ticket(&session).map_or(0, |ticket| ticket.position);
@@ -155,15 +136,58 @@ impl World {
         let queue = queue_config(positional(args)?)?;
         let socket = session.to_string().replace(':', "-").parse()?;
         let join = JoinQueue { session, socket, team: "[]".into(), clocks: CLOCKS };
+        let choice = RuleSetChoice::Named(queue.rule_set.clone());
+        self.join(join, (queue, choice), args)
+    }
+
+    /// Returns the join that a node proposes at the cluster's feature level.
+    pub(crate) fn join(
+        &self,
+        join: JoinQueue,
+        (queue, choice): (QueueConfig, RuleSetChoice),
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<Command, ScriptError> {
         let known = args.take_key("known").map(number::<u32>).transpose()?;
         let known = known.map(|value| Rating { value, wins: 40, ..Rating::new(WallTime(1)) });
-        let choice = RuleSetChoice::Named(queue.rule_set.clone());
         let rematch_of = Added(args.take_key("rematch").map(|it| self.room(it)).transpose()?);
-        let active = self.machine.active_pack().filter(|_| rematch_of.is_some()).cloned();
-        Ok(match args.take_key("for").map(pack).or(active) {
-            Some(pack) => JoinChecked { join, queue, known, pack, choice, rematch_of }.into(),
-            None => JoinRuleSetQueue { join, queue, known }.into(),
-        })
+        let pack = self.validated_against(args);
+        let unchecked =
+            JoinRuleSetQueue { join: join.clone(), queue: queue.clone(), known: known.clone() };
+        let checked = JoinChecked { join: join.clone(), queue, known, pack, choice, rematch_of };
+        let mut commands = [checked.into(), unchecked.into()].into_iter();
+        let is_known = |it: &Command| it.since_level() <= self.machine.level();
+        Ok(commands.find(is_known).unwrap_or_else(|| join.into()))
+    }
+
+    fn validated_against(&self, args: &mut ArgumentConsumer<'_>) -> PackRef {
+        let active = || self.machine.active_pack().cloned().unwrap_or_else(|| pack("starter"));
+        args.take_key("for").map_or_else(active, pack)
+    }
+
+    fn start_private_room(
+        &self,
+        session: SessionKey,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<Command, ScriptError> {
+        // `checked=TEXT` is the other players' team as the host's node saw it, and `unchecked=NAME` a player whom it missed.
+        let (seen, missed) = (args.take_key("checked"), args.take_key("unchecked"));
+        let players = self.machine.private_room_of(&session).into_iter().flat_map(|it| &it.players);
+        let others = players
+            .filter(|it| missed.is_none_or(|name| !it.session.player.as_str().starts_with(name)))
+            .filter_map(|it| {
+                let stored = seen.or(it.team.as_deref())?;
+                Some(CheckedTeam::new(it.session.player, stored, "[2]".into()))
+            });
+        let others = others.collect();
+        let start = StartPrivateRoom {
+            session,
+            team: args.take_key("team").map(Into::into),
+            rule_set: args.take_key("rules").unwrap_or("casual").parse()?,
+            clocks: CLOCKS,
+            rules: Added::default(),
+            terms: terms(args)?,
+        };
+        Ok(StartCheckedPrivateRoom { start, pack: self.validated_against(args), others }.into())
     }
 
     fn private_room_change(

@@ -81,6 +81,16 @@ impl Runner for World {
 }
 
 impl World {
+    /// Returns an empty cluster, which an earlier process of n1 has raised to the latest feature level.
+    pub(crate) fn at_latest_level() -> Self {
+        let mut world = Self::default();
+        for command in ["up", &format!("raise {LATEST_LEVEL}"), "gone n1 process=0"] {
+            goldenscript::generate(&mut world, &format!("{command} incarnation=0\n---\n")).unwrap();
+        }
+        assert_eq!(world.machine.level(), LATEST_LEVEL);
+        Self { machine: world.machine, records: world.records, ..Self::default() }
+    }
+
     pub(crate) fn wall(&self) -> WallTime {
         WallTime(1_700_000_000_000 + self.now)
     }
@@ -138,12 +148,13 @@ impl World {
             output.push_str(&script);
             Ok(())
         };
-        let level = args.take_key("level");
-        let up = level.map_or_else(|| "up".into(), |level| format!("up level={level}"));
-        run(self, format!("n1: {up}"))?;
-        run(self, format!("n2: {up}"))?;
+        run(self, "n1: up".into())?;
+        run(self, "n2: up".into())?;
         run(self, "activate starter".into())?;
-        if let Some(level) = level {
+        if let Some(level) = args.take_key("level").map(number::<u32>).transpose()? {
+            if self.machine.level() > level {
+                return Err("only a script in `replay` can start below the latest level".into());
+            }
             run(self, format!("raise {level}"))?;
         }
         let auth = args.take_key("auth").unwrap_or_default();
@@ -257,6 +268,10 @@ impl World {
         }
         for (number, private_room) in (1..).zip(&self.private_rooms) {
             text = text.replace(private_room.as_str(), &format!("p{number}"));
+        }
+        let starter = format!(" for={}", crate::packs::pack("starter"));
+        for default in [" queue=casual_standard_ruleset", &starter] {
+            text = text.replace(default, "");
         }
         for length in [1025, 1024, 65] {
             text = text.replace(&"x".repeat(length), &format!("[{length} bytes]"));
