@@ -3,6 +3,7 @@
 use serverv2_machine::limits::*;
 use serverv2_machine::*;
 
+use crate::levels::RESULTS_LEVEL;
 use crate::{DAY_MS, Draw, id};
 
 impl Draw<'_> {

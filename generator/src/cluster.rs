@@ -4,6 +4,7 @@ use serverv2_machine::limits::*;
 use serverv2_machine::*;
 
 use crate::Draw;
+use crate::levels::{PACKS_LEVEL, WEBHOOKS_LEVEL};
 use crate::table::Area;
 
 /// The numbers of the packs that have assets.

@@ -8,6 +8,7 @@
 mod accounts;
 mod battles;
 mod cluster;
+pub mod levels;
 mod matchmaking;
 mod random;
 mod table;
@@ -18,7 +19,8 @@ use std::sync::Arc;
 
 use serverv2_machine::limits::SEATS_MAX;
 use serverv2_machine::{
-    CheckCode, Command, LATEST_LEVEL, LeaveCorrespondence, Machine, PlayerId, Records, TokenId,
+    CheckCode, Command, LATEST_LEVEL, LeaveCorrespondence, Machine, PlayerId, Records,
+    SERVED_LEVEL_MIN, TokenId,
 };
 
 pub use crate::accounts::{emails, mentions};
@@ -52,15 +54,22 @@ pub struct Generator {
 }
 
 impl Generator {
-    /// Creates a generator. Even seeds start at the latest feature level, and odd ones at each lower level in turn.
+    /// Creates a generator. Of every ten seeds, seven start at the latest feature level, two at the lowest that is served,
+    /// and one at each replayed level in turn.
     pub fn new(seed: u64) -> Self {
         let (random, turn) = (Random::new(seed), seed / 2);
         let focus = Area::FOCUSED[(seed % Area::FOCUSED.len() as u64) as usize];
-        let lower_level = 1 + (turn % u64::from(LATEST_LEVEL - 1)) as u32;
+        let replayed = SERVED_LEVEL_MIN - 1;
+        // The position among the ten rotates, so that it is independent of the seed's other uses.
+        let first_level = match (seed % 10 + seed / 10) % 10 {
+            1 => replayed - (seed / 10 % u64::from(replayed)) as u32,
+            4 | 7 => SERVED_LEVEL_MIN,
+            _ => LATEST_LEVEL,
+        };
         let seats = 1 + (turn % SEATS_MAX as u64) as usize;
         Self {
             focus,
-            first_level: if seed.is_multiple_of(2) { LATEST_LEVEL } else { lower_level },
+            first_level,
             has_database: seed % 5 == 4,
             is_scripted: focus == Area::Correspondence || !random.one_in(4),
             seats,
@@ -69,6 +78,11 @@ impl Generator {
             last_token: Cell::new(None),
             codes: RefCell::default(),
         }
+    }
+
+    /// Returns whether the log starts at a feature level that is only replayed.
+    pub fn is_replayed(&self) -> bool {
+        self.first_level < SERVED_LEVEL_MIN
     }
 
     /// Returns whether the log concentrates on correspondence battles, so that days should pass in it.

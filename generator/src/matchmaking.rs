@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serverv2_machine::limits::*;
 use serverv2_machine::*;
 
+use crate::levels::{SEATING_LEVEL, TABLES_LEVEL};
 use crate::{Draw, id};
 
 const PASSWORD: CodeHash = CodeHash([4; 32]);

@@ -3,6 +3,7 @@
 use serverv2_machine::limits::*;
 use serverv2_machine::*;
 
+use crate::levels::{CHECKS_LEVEL, OWNER_LEVEL};
 use crate::{DAY_MS, Draw, engine};
 
 /// A group of commands on which a log can concentrate.
@@ -20,7 +21,7 @@ pub(crate) enum Area {
 }
 
 impl Area {
-    /// Their number is odd, so that consecutive seeds combine each with the latest feature level and with lower ones.
+    /// Their number is prime, so that consecutive seeds combine each with every other choice that a seed makes.
     pub(crate) const FOCUSED: [Self; 11] = {
         use Area::*;
         [
@@ -120,7 +121,7 @@ table! { |d|
         1 ClaimGuest { player: d.account(d.player()), lifetimes: d.lifetimes() };
     }
     Queues {
-        9 JoinQueue = d.when(d.machine.level() < SCRIPTED_LEVEL || d.one_in(3))?.join(d.free_session()?, false);
+        9 JoinQueue = d.when(d.machine.level() < CHECKS_LEVEL || d.one_in(3))?.join(d.free_session()?, false);
         7 JoinRuleSetQueue { join: d.join(d.free_session()?, false), queue: d.queue(false), known: d.known() };
         20 JoinChecked = d.join_checked(false)?;
         12 RecheckTicket = d.recheck()?;

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use serverv2_generator::levels::EPOCH_LEVEL;
 use serverv2_machine::limits::ASSIGNMENT_MS;
 use serverv2_machine::{
-    Applied, AssignmentsView, BansView, Command, Digest, EPOCH_LEVEL, Effect, ErasuresView,
-    LogTime, Proposal, Records, Rejection, Reply, ResultsView, RoomId, StartBattle, Started,
+    Applied, AssignmentsView, BansView, Command, Digest, Effect, ErasuresView, LogTime, Proposal,
+    Records, Rejection, Reply, ResultsView, RoomId, StartBattle, Started,
 };
 
 use crate::CheckResult;

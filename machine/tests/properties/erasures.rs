@@ -1,12 +1,12 @@
 //! Invariants for erasures: one locks its player out, finishes from any state, and leaves their id in no stored byte.
 
 use proptest::prelude::*;
+use serverv2_generator::levels::COMPLETE_ERASURE_LEVEL;
 use serverv2_generator::mentions;
 use serverv2_machine::limits::LEFT_ROOM_LINGER_MS;
 use serverv2_machine::{
-    AbortBattle, AdvanceErasure, BanTarget, COMPLETE_ERASURE_LEVEL, ErasePlayer, ErasureStep,
-    ErasuresView, LiftBan, MarkArchived, PlayerId, Protection, Records, Rendered, ReportsView,
-    Snapshot, StoreReport,
+    AbortBattle, AdvanceErasure, BanTarget, ErasePlayer, ErasureStep, ErasuresView, LiftBan,
+    MarkArchived, PlayerId, Protection, Records, Rendered, ReportsView, Snapshot, StoreReport,
 };
 
 use crate::CheckResult;

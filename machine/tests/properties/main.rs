@@ -22,14 +22,14 @@ mod reports;
 mod steps;
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use serverv2_generator::{Random, name_of, names};
+use serverv2_generator::{Generator, Random, name_of, names};
 use serverv2_machine::limits::SEATS_MAX;
 use serverv2_machine::{
-    Effect, Entry, FIRST_LEVEL, LATEST_LEVEL, Order, Records, Snapshot, decode_entry, encode_entry,
+    Effect, Entry, FIRST_LEVEL, LATEST_LEVEL, Order, Records, SERVED_LEVEL_MIN, Snapshot,
+    decode_entry, encode_entry,
 };
 
 use crate::checks::Checks;
@@ -37,8 +37,11 @@ use crate::log::{Log, State};
 
 type CheckResult = Result<(), TestCaseError>;
 
-/// The seeds that every run tries.
-const STANDARD_SEEDS: Range<u64> = 0..104;
+/// Returns the seeds that every run tries. Two logs start at each replayed feature level.
+fn standard_seeds() -> impl Iterator<Item = u64> {
+    let end = 20 * u64::from(SERVED_LEVEL_MIN - 1);
+    (0..end).filter(|seed| *seed < 90 || Generator::new(*seed).is_replayed())
+}
 
 /// Returns the number of records whose keys start with this tag.
 fn count_records(records: &dyn Records, tag: u8) -> usize {
@@ -130,7 +133,7 @@ fn standard_seeds_keep_the_invariants_and_accept_every_command() {
         check(seed, &standard_steps(seed), Checks::new(10))
             .unwrap_or_else(|error| panic!("{error}"))
     };
-    assert_complete(&STANDARD_SEEDS.map(|seed| log(seed).entries).collect::<Vec<_>>());
+    assert_complete(&standard_seeds().map(|seed| log(seed).entries).collect::<Vec<_>>());
 }
 
 proptest! {

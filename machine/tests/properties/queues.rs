@@ -5,11 +5,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use serverv2_generator::levels::TABLES_LEVEL;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
     Applied, BattleMode, BlocksView, Effect, ErasuresView, Input, LogTime, Machine, MemoryRecords,
     Outcome, PlayerId, RATING_START, Rating, RatingsView, RoomId, RuleSetId, Score, Seat, Seats,
-    SessionKey, TABLES_LEVEL,
+    SessionKey,
 };
 
 use crate::{CheckResult, count_records};
