@@ -3,7 +3,7 @@
 //! Each proposal goes through these steps, identically on every node:
 //!
 //! 1. Log time advances to the proposal's `at`. It never goes backwards.
-//! 2. A duplicate request gets its cached reply, and a stale one is rejected ([`crate::state::dedup`]). Neither has
+//! 2. A duplicate request gets its cached reply, and a stale one is rejected ([`crate::dedup`]). Neither has
 //!    effects.
 //! 3. Due timers fire: grace periods expire, old rooms are aborted, and ended rooms are removed. A command therefore
 //!    never sees expired state, whether or not a [`Tick`](crate::Tick) preceded it.
@@ -11,10 +11,10 @@
 //! 5. Tickets are paired until no pair is left.
 
 use crate::applied::Applied;
+use crate::battles::input::Input;
 use crate::commands::Command;
 use crate::effect::Effect;
 use crate::entry::{Entry, Proposal};
-use crate::input::Input;
 use crate::limits::INPUTS_MAX;
 use crate::records::Records;
 use crate::state::{ApplyContext, Machine, Position};

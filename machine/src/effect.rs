@@ -8,9 +8,9 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::battles::input::{BattleSetup, Digest, NumberedInput};
+use crate::battles::outcome::Outcome;
 use crate::ids::{NodeId, PlayerId, RoomId, SessionKey, SocketId, TokenId};
-use crate::input::{BattleSetup, Digest, NumberedInput};
-use crate::outcome::Outcome;
 use crate::private_rooms::PrivateRoomChanged;
 use crate::reports::ReportMessages;
 use crate::seats::{Seat, Seats};

@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 use crate::clock::{LogTime, WallTime};
 use crate::codec::{self, CodecError};
 use crate::commands::Command;
+use crate::dedup::{DedupFloor, ScopedKey};
 use crate::ids::RequestId;
 use crate::limits::ENTRY_BYTES_MAX;
-use crate::state::dedup::{DedupFloor, ScopedKey};
 
 /// Format tag of entries: bincode 2 with the standard configuration.
 const ENTRY_FORMAT: u8 = 1;

@@ -332,7 +332,7 @@ impl fmt::Display for SessionId {
     }
 }
 
-/// What an away session holds (`state/correspondence.rs`). No client can open such a session.
+/// What an away session holds (`correspondence/state.rs`). No client can open such a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Away {
     /// A ticket for a correspondence battle. The session without one holds its player's vacant seats.
@@ -362,7 +362,7 @@ impl SessionKey {
         Self { player, session: SessionId { text: "".into(), away: None } }
     }
 
-    /// Returns the away session that holds a player's vacant seats (`state/correspondence.rs`).
+    /// Returns the away session that holds a player's vacant seats (`correspondence/state.rs`).
     pub(crate) fn away(player: PlayerId) -> Self {
         Self { player, session: Away { ticket: None, is_invitation: false }.into() }
     }

@@ -65,7 +65,7 @@
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
-//! changed outcome with "if `level` ≥ n" and add a row here. Move the code of the old outcome to `released/`. A node
+//! changed outcome with "if `level` ≥ n" and add a row here. Move the code of the old outcome to `replay/`. A node
 //! proposes a command only after it has applied the required level, so the command always follows the level change in
 //! the Raft log.
 

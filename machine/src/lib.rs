@@ -50,94 +50,127 @@
 //! | report | the stored record of a battle; *open* while the battle runs, its messages *pending* until rendered |
 //! | due | an action scheduled for a log time; [`Machine::next_deadline`] returns the earliest such time |
 //!
-//! # Module layering
+//! # Map
 //!
-//! Each module uses only those listed before it: `limits`, `levels`, `codec`, `seats`, `ids`, `networks`, `clock`,
-//! `steps`, `input`, `outcome`, `origins`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `external_ids`,
-//! `ratings`, `assets`, `packs`, `uploads`, `reports`, `timers`, `assignments`, `results`, `epochs`, `protections`,
-//! `webhooks`, `erasures`, `guests`, `visits`, `persistent_rooms`,
-//! `correspondence`, `private_rooms`, `effect`, `rejection`, `applied`, `state`, `snapshot`, `view`, `inventory`,
-//! `commands`, `entry`, `apply`, `released`. The last one adds the behaviour of lower feature levels to the others' types.
+//! A proposal (`entry`) passes through `apply`, which deduplicates it (`dedup`), runs what is `due`, and dispatches it by
+//! the table in `commands`. The command changes the [`Machine`] (`state`) and the [`Records`], and returns a reply
+//! (`applied`) or a `rejection`, with its `effect`s. A `snapshot` holds the whole state, and `inventory` counts it.
+//! `timers` schedules actions for battles that may not be in memory.
+//!
+//! Each feature has a directory. Its `mod.rs` describes it and has its data, `commands.rs` has its commands, `state.rs`
+//! the transitions that they share, and `view.rs` its queries, which borrow the state at one Raft log position. A small
+//! part of a feature has all of these in one file. Features call each other, mostly through methods of [`Machine`].
+//!
+//! | Directory | Feature |
+//! |---|---|
+//! | `nodes` | processes, the active pack and feature level, and the limits on each node's battles |
+//! | `packs` | stored rules and their assets, uploads, and engines in Node.js |
+//! | `accounts` | players, email addresses and their codes, the external database, and external ids |
+//! | `guests` | secret ids, and the expiry of inactive guests |
+//! | `tokens` | logins and revocations |
+//! | `sessions` | sessions, their sockets, and what is kept for one that is away |
+//! | `bans` | bans of players and networks |
+//! | `erasures` | the removal of a player's data |
+//! | `queues` | tickets, and the search for opponents |
+//! | `private_rooms` | lobbies and their members |
+//! | `rematches` | offers of another battle, and last opponents |
+//! | `correspondence` | battles whose players come and go, and invitations to them |
+//! | `backend` | battles that a studio's backend starts |
+//! | `starts` | what these five ways to start a battle share: their rules, blocks, seating and links |
+//! | `battles` | rooms, inputs, the presence of players, spectators, coordinators and the end |
+//! | `scripted` | the steps and checkpoints of scripted battles |
+//! | `results` | the result record of each ended battle |
+//! | `ratings` | ratings and leaderboards |
+//! | `reports` | battle reports and statistics |
+//! | `webhooks` | the outbox of events |
+//! | `restores` | epochs, and what a restore must not undo |
+//! | `replay` | the behaviour of lower feature levels; skip it unless you work on upgrades |
+//!
+//! The base modules import no feature: `limits`, `levels`, `codec`, `ord_map`, `seats`, `ids`, `networks`, `clock` and
+//! `records`.
 //!
 //! # Adding a command
 //!
-//! 1. Add its struct with `Display` and `CommandHandler` implementations to the relevant file in `commands/`. The
+//! 1. Add its struct with `Display` and `CommandHandler` implementations to its feature's `commands.rs`. The
 //!    `CommandHandler` defines the command's behaviour and its constants: the next `POSITION`, a unique `KIND`, and the
 //!    `LEVEL` that proposers must wait for (a new one if older builds may run in the same cluster; see `levels.rs`).
-//! 2. Add a row with its reply type at the **end** of the table in `commands.rs`. Add a new kind of reply at the end of
+//! 2. Add a row with its reply type at the **end** of the table in `commands/mod.rs`. Add a new kind of reply at the end of
 //!    [`Reply`] and to the list in `applied.rs`.
 //! 3. Add a script to `testscripts/`, a row to `generator/src/table.rs`, and its encoding to `tests/golden/`.
 //!
 //! Everything else is generated from the table, and an incomplete command does not compile.
 
+mod accounts;
 mod applied;
 mod apply;
-mod assets;
-mod assignments;
+mod backend;
 mod bans;
-mod blocks;
-mod checkpoints;
+mod battles;
 mod clock;
 mod codec;
 mod commands;
 mod correspondence;
+mod dedup;
+mod due;
 mod effect;
-mod engines;
 mod entry;
-mod epochs;
 mod erasures;
-mod external_ids;
 mod guests;
 mod ids;
-mod input;
 mod inventory;
 mod levels;
 pub mod limits;
-mod links;
 mod networks;
+mod nodes;
 mod ord_map;
-mod origins;
-mod outcome;
 mod packs;
-mod persistent_rooms;
 mod private_rooms;
-mod protections;
 mod queues;
 mod ratings;
 mod records;
 mod rejection;
-mod released;
+mod rematches;
+mod replay;
 mod reports;
+mod restores;
 mod results;
-mod seating;
+mod scripted;
 mod seats;
+mod sessions;
 mod snapshot;
+mod starts;
 mod state;
-mod steps;
 mod timers;
-mod uploads;
-mod view;
-mod visits;
+mod tokens;
 mod webhooks;
 
+pub use accounts::AccountsLocation;
+pub use accounts::codes::{CodeLimits, Purpose};
+pub use accounts::external_ids::{external_id, linked_player};
 pub use applied::{
     Abandoned, Applied, AppliedEntry, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted,
     Queued, Reply, Started, Swept, TokenPair, UnexpectedReply,
 };
-pub use assets::{ASSET_CHUNK_BYTES, Asset, AssetList, AssetsView};
-pub use assignments::{Assignment, AssignmentsView};
+pub use backend::{Assignment, AssignmentsView};
 pub use bans::{Ban, BanTarget, BansView};
-pub use blocks::BlocksView;
-pub use checkpoints::Checkpoint;
+pub use battles::input::{
+    BattleSetup, ClockKind, Clocks, CodeHash, Digest, Grace, Input, LeaveReason, NumberedInput,
+    PackRef, SetupSeat,
+};
+pub use battles::outcome::{
+    ABORTED, BattleResult, EXPIRED, EndReason, Outcome, Score, Standing, UNDECIDED,
+};
+pub use battles::view::{EndView, RoomView, SeatView};
 pub use clock::{LogTime, WallTime};
 pub use codec::{Added, Blob, CodecError};
 pub use commands::*;
+pub use correspondence::invitations::Invitation;
 pub use correspondence::{CorrespondenceRow, CorrespondenceView, News, Turn};
+pub use dedup::{DedupFloor, KeyScope, ScopedKey};
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
-pub use epochs::Epoch;
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
-pub use external_ids::{external_id, linked_player};
+pub use guests::visits::VisitsView;
 pub use guests::{
     GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_about_guests, is_open_guest,
     is_protected,
@@ -145,10 +178,6 @@ pub use guests::{
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,
     RequestId, RoomId, RuleSetId, SessionId, SessionKey, SocketId, TokenId,
-};
-pub use input::{
-    BattleSetup, ClockKind, Clocks, CodeHash, Digest, Grace, Input, LeaveReason, NumberedInput,
-    PackRef, SetupSeat,
 };
 pub use inventory::Inventory;
 pub use levels::{
@@ -158,16 +187,15 @@ pub use levels::{
     RESULTS_LEVEL, SCRIPTED_LEVEL, SEATING_LEVEL, SERVED_LEVEL_MIN, SHARED_ASSETS_LEVEL,
     SPREAD_LEVEL, STEPS_LEVEL, TABLES_LEVEL, WEBHOOKS_LEVEL,
 };
-pub use links::SharedLink;
 pub use networks::{InvalidNetwork, Network};
-pub use origins::{Audience, Origin};
-pub use outcome::{ABORTED, BattleResult, EXPIRED, EndReason, Outcome, Score, Standing, UNDECIDED};
+pub use nodes::view::{NodeTable, NodeView};
+pub use packs::assets::{ASSET_CHUNK_BYTES, Asset, AssetList, AssetsView};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{
     HashedPassword, Member, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig, PrivateRoomNotice,
     PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
 };
-pub use protections::Protection;
+pub use queues::view::{TicketView, WaitReason, WaitStatus};
 pub use queues::{
     BattleMode, Candidate, CandidatePool, Eligibility, Pairing, QueueConfig, RatingSystem,
     RatingWindow, RuleSetChoice, SearchResult,
@@ -177,27 +205,25 @@ pub use ratings::{
 };
 pub use records::{KeyKind, KeyValue, MemoryRecords, Order, Player, RecordIter, Records, Value};
 pub use rejection::Rejection;
+pub use rematches::Rematch;
 pub use reports::{
     ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
     ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
-pub use results::{ResultRecord, ResultSeat, ResultsView, SeatStatus};
-pub use seating::{EndSides, SeatRange, Seating, Sides, Terms};
+pub use restores::protections::Protection;
+pub use restores::{Epoch, RestoreStage};
+pub use results::status::SeatStatus;
+pub use results::{ResultRecord, ResultSeat, ResultsView};
+pub use scripted::checkpoints::Checkpoint;
+pub use scripted::{Fingerprint, OwnedStep, StepRecord};
 pub use seats::{PerSeat, Seat, Seats};
+pub use sessions::departures::Departure;
+pub use sessions::view::SessionView;
 pub use snapshot::Snapshot;
-pub use state::accounts::AccountsLocation;
-pub use state::codes::{CodeLimits, Purpose};
-pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
-pub use state::departures::Departure;
-pub use state::invitations::Invitation;
-pub use state::rematches::Rematch;
-pub use state::restore::RestoreStage;
-pub use state::tokens::{Login, TokenLifetimes};
-pub use state::{Machine, Position};
-pub use steps::{Fingerprint, OwnedStep, StepRecord};
-pub use view::{
-    ClusterCounts, EndView, NodeTable, NodeView, RoomView, SeatView, SessionView, TicketView,
-    WaitReason, WaitStatus,
-};
-pub use visits::VisitsView;
+pub use starts::blocks::BlocksView;
+pub use starts::links::SharedLink;
+pub use starts::rules::{Audience, Origin};
+pub use starts::seating::{EndSides, SeatRange, Seating, Sides, Terms};
+pub use state::{ClusterCounts, Machine, Position};
+pub use tokens::{Login, TokenLifetimes};
 pub use webhooks::{EventId, OutboxEntry, Subject, Webhook, WebhookEvent, WebhooksView};

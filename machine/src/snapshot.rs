@@ -11,25 +11,25 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::battles::input::Digest;
+use crate::battles::spectators::Spectators;
 use crate::clock::LogTime;
 use crate::codec::{self, Added, CodecError};
 use crate::ids::RoomId;
-use crate::input::Digest;
 use crate::levels::{
     CHECKS_LEVEL, CORRESPONDENCE_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, QUEUES_LEVEL, SOCKETS_LEVEL,
 };
+use crate::private_rooms::members::Kicks;
+use crate::private_rooms::state::PrivateRooms;
 use crate::queues::BattleMode;
+use crate::queues::checks::TicketChecks;
+use crate::queues::pairing::RuleSetQueues;
 use crate::records::{KeyValue, Records};
+use crate::rematches::last_opponents::LastOpponents;
+use crate::sessions::OlderSockets;
+use crate::sessions::absences::Absences;
+use crate::sessions::departures::Departures;
 use crate::state::Machine;
-use crate::state::absences::Absences;
-use crate::state::checks::TicketChecks;
-use crate::state::departures::Departures;
-use crate::state::kicks::Kicks;
-use crate::state::last_opponents::LastOpponents;
-use crate::state::private_rooms::PrivateRooms;
-use crate::state::rule_set_queues::RuleSetQueues;
-use crate::state::sockets::OlderSockets;
-use crate::state::spectators::Spectators;
 
 /// The replicated state at one Raft log position, with or without the records.
 #[derive(Clone, Debug, Serialize, Deserialize)]

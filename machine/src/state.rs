@@ -1,8 +1,8 @@
 //! The replicated state other than the records: the [`Machine`] and its parts.
 //!
-//! Each part has its own file, with the transitions that several commands share or that happen automatically. For
-//! example, closing a session suspends its ticket and marks its seat as lost, a grace period expires, or two tickets
-//! become a room. The logic of individual commands is in [`crate::commands`].
+//! Each part is in the directory of its feature, with the transitions that several commands share or that happen
+//! automatically. For example, closing a session suspends its ticket and marks its seat as lost, a grace period expires,
+//! or two tickets become a room.
 //!
 //! Nothing here can fail: a rejection is a reply, and invalid values are rejected or clamped. The parts look up
 //! references to each other instead of assuming that they are valid, so even an inconsistent snapshot cannot make apply
@@ -11,64 +11,27 @@
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::accounts::AccountsLocation;
+use crate::accounts::codes::Codes;
+use crate::battles::rooms::Rooms;
+use crate::battles::spectators::Spectators;
 use crate::clock::{LogTime, WallTime};
+use crate::dedup::{ClientKeys, DedupWindows, ScopedKey};
+use crate::due::DueSet;
 use crate::effect::Effect;
 use crate::ids::RequestId;
 use crate::levels::FIRST_LEVEL;
+use crate::nodes::Nodes;
+use crate::private_rooms::members::Kicks;
+use crate::private_rooms::state::PrivateRooms;
+use crate::queues::tickets::Queue;
 use crate::records::Records;
-
-pub(crate) mod absences;
-pub(crate) mod accounts;
-pub(crate) mod battles;
-pub(crate) mod capacity;
-pub(crate) mod checks;
-pub(crate) mod codes;
-mod correspondence;
-pub(crate) mod dedup;
-pub(crate) mod departures;
-pub(crate) mod due;
-mod erasures;
-mod events;
-pub(crate) mod invitations;
-pub(crate) mod kicks;
-pub(crate) mod last_opponents;
-mod links;
-mod members;
-pub(crate) mod nodes;
-pub(crate) mod owners;
-pub(crate) mod packs;
-pub(crate) mod private_rooms;
-mod protections;
-pub(crate) mod queue;
-pub(crate) mod rematches;
-pub(crate) mod reports;
-pub(crate) mod restore;
-pub(crate) mod results;
-pub(crate) mod rooms;
-pub(crate) mod rule_set_queues;
-pub(crate) mod seats;
-pub(crate) mod sessions;
-pub(crate) mod sockets;
-pub(crate) mod spectators;
-pub(crate) mod start;
-pub(crate) mod tokens;
-
-use absences::Absences;
-use accounts::AccountsLocation;
-use codes::Codes;
-use dedup::{ClientKeys, DedupWindows, ScopedKey};
-use departures::Departures;
-use due::DueSet;
-use kicks::Kicks;
-use last_opponents::LastOpponents;
-use nodes::Nodes;
-use private_rooms::PrivateRooms;
-use queue::Queue;
-use reports::Reports;
-use rooms::Rooms;
-use sessions::Sessions;
-use spectators::Spectators;
-use tokens::Tokens;
+use crate::rematches::last_opponents::LastOpponents;
+use crate::reports::state::Reports;
+use crate::sessions::Sessions;
+use crate::sessions::absences::Absences;
+use crate::sessions::departures::Departures;
+use crate::tokens::Tokens;
 
 /// All state that the cluster agrees on, except for the records. Cloning takes constant time, because every collection
 /// that grows with the load is an `OrdMap` or `OrdSet`. Use [`Snapshot`](crate::Snapshot) to persist it, because the
@@ -80,18 +43,18 @@ pub struct Machine {
     /// The active feature level; see `levels.rs`.
     pub(crate) level: u32,
     pub(crate) nodes: Nodes,
-    /// Cached replies by node and request id; see `state/dedup.rs`.
+    /// Cached replies by node and request id; see `dedup.rs`.
     pub(crate) windows: DedupWindows,
     /// Cached replies by client-chosen request id.
     pub(crate) keys: ClientKeys,
     pub(crate) sessions: Sessions,
     pub(crate) queue: Queue,
     pub(crate) rooms: Rooms,
-    /// The logins that are not in the records; see `state/tokens.rs`.
+    /// The logins that are not in the records; see `tokens/mod.rs`.
     pub(crate) tokens: Tokens,
     /// Email verification codes.
     pub(crate) codes: Codes,
-    /// Storage location of accounts, once decided; see `state/accounts.rs`.
+    /// Storage location of accounts, once decided; see `accounts/mod.rs`.
     pub(crate) accounts_location: Option<AccountsLocation>,
     pub(crate) reports: Reports,
     /// Last opponents and private rooms. Both exist from feature level 5 on and are serialized separately in snapshots.
@@ -175,6 +138,27 @@ impl ApplyContext<'_> {
     }
 }
 
+impl Default for Machine {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+/// Cluster-wide counts (docs/protocol §3.5.1).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClusterCounts {
+    /// Players with at least one connected session.
+    pub online_players: usize,
+    /// Tickets, including suspended ones.
+    pub tickets: usize,
+    /// Tickets that are not suspended.
+    pub active_tickets: usize,
+    /// Rooms, including ended ones.
+    pub rooms: usize,
+    /// Seats in live rooms.
+    pub players_in_rooms: usize,
+}
+
 impl Machine {
     /// Creates an empty state machine at log time 0.
     pub fn new() -> Self {
@@ -222,10 +206,25 @@ impl Machine {
     pub fn last_at(&self) -> LogTime {
         self.now
     }
-}
 
-impl Default for Machine {
-    fn default() -> Self {
-        Self::new()
+    /// Returns the log time of this state.
+    pub fn log_time(&self) -> LogTime {
+        self.now
+    }
+
+    /// Returns the active feature level.
+    pub fn level(&self) -> u32 {
+        self.level
+    }
+
+    /// Returns cluster-wide counts.
+    pub fn counts(&self) -> ClusterCounts {
+        ClusterCounts {
+            online_players: self.sessions.players(),
+            tickets: self.queue.len(),
+            active_tickets: self.queue.active(),
+            rooms: self.rooms.len(),
+            players_in_rooms: self.rooms.live_seats,
+        }
     }
 }

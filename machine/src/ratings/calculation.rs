@@ -4,14 +4,16 @@
 //! only basic arithmetic, and its version is pinned. A newer version must reproduce the digest in the tests below.
 
 use super::rows::{GlickoState, Rating};
+use crate::battles::outcome::Score;
 use crate::clock::WallTime;
-use crate::outcome::Score;
 use crate::queues::RatingSystem;
 
 /// Initial rating.
 pub const RATING_START: u32 = 1_200;
+
 /// Minimum rating.
 pub const RATING_MIN: u32 = 100;
+
 /// Maximum rating.
 pub const RATING_MAX: u32 = 3_000;
 
@@ -20,17 +22,24 @@ const ELO_SCALE: f64 = 400.0;
 
 /// Scale factor of Glicko-2, as described by Mark Glickman (2013). Each battle is its own rating period.
 const GLICKO_SCALE: f64 = 173.7178;
+
 /// System constant that limits changes in volatility.
 const TAU: f64 = 0.5;
+
 /// Rating deviation of a new player.
 const DEVIATION_MAX: u32 = 350;
+
 /// Minimum deviation, so that a rating keeps moving however much the player plays.
 const DEVIATION_MIN: u32 = 45;
+
 const VOLATILITY: f64 = 0.06;
+
 /// Idle period over which the deviation grows by the volatility.
 const PERIOD_MS: f64 = 7.0 * 86_400_000.0;
+
 /// Maximum number of iterations to find the new volatility. A few are normally enough.
 const ITERATIONS_MAX: usize = 100;
+
 const CONVERGENCE_TOLERANCE: f64 = 0.000_001;
 
 /// An opponent's rating before the battle, and the result against them.

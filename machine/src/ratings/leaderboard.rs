@@ -11,8 +11,10 @@ use crate::records::{KeyKind, Order, Records, number, read_number};
 
 /// Number of consecutive rating values in a block.
 const BLOCK_WIDTH: u32 = 64;
+
 /// Key byte of the counters that count the players in a block.
 const PER_BLOCK: u8 = 0;
+
 /// Key byte of the counters that count the players with one rating value.
 const PER_RATING: u8 = 1;
 

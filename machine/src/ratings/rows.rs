@@ -2,17 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{calculation, leaderboard};
+use super::calculation;
+use super::leaderboard;
+use crate::battles::outcome::{Outcome, Score, Standing};
 use crate::clock::WallTime;
 use crate::codec::{self, Added};
 use crate::ids::{PlayerId, RoomId, RuleSetId};
 use crate::levels::TABLES_LEVEL;
 use crate::limits::RATING_HISTORY_MAX;
-use crate::outcome::{Outcome, Score, Standing};
 use crate::queues::RatingSystem;
 use crate::records::{self, Counter, KeyKind, KeyValue, Order, Records};
-use crate::seating::Sides;
 use crate::seats::{Seat, Seats};
+use crate::starts::seating::Sides;
 
 /// Format version of a stored rating and of a stored battle.
 pub(super) const ROW_FORMAT: u8 = 1;

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha1::{Digest as _, Sha1};
 
+use crate::battles::input::Digest;
+use crate::battles::outcome::{Outcome, Score};
 use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
 use crate::ids::{NodeId, PlayerId, RoomId, RuleSetId};
-use crate::input::Digest;
 use crate::levels::TABLES_LEVEL;
-use crate::outcome::{Outcome, Score};
 use crate::seats::{PerSeat, Seats};
 
 /// Format version of all values in this file.

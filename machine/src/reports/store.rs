@@ -8,10 +8,10 @@ use super::rows::{
     MissingReason, PendingReport, PlayerReportIndex, ROW_FORMAT, ReportDetails, ReportEnd,
     ReportId, ReportMessages, ReportResult, ReportRow,
 };
+use crate::battles::input::{BattleSetup, Digest, NumberedInput};
 use crate::clock::{LogTime, WallTime};
 use crate::codec;
 use crate::ids::{NodeId, PlayerId};
-use crate::input::{BattleSetup, Digest, NumberedInput};
 use crate::limits::{
     PENDING_BYTES_MAX, PENDING_BYTES_WIDE_MAX, PENDING_REPORT_BYTES_MAX, PENDING_REPORTS_MAX,
     PENDING_REPORTS_WIDE_MAX, RECORD_BYTES_MAX, for_seats,

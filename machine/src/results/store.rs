@@ -1,6 +1,7 @@
 //! Results in the records. They are numbered consecutively, indexed by battle and by player, and deleted oldest first.
 
-use super::{FORMAT, ResultRecord, SeatStatus};
+use super::status::SeatStatus;
+use super::{FORMAT, ResultRecord};
 use crate::clock::LogTime;
 use crate::codec;
 use crate::ids::{PlayerId, RoomId};

@@ -6,7 +6,7 @@ use super::*;
 use crate::codec::{decode_record, encode};
 use crate::commands::CommandHandler as _;
 use crate::records::{self, Counter};
-use crate::state::start::{BattlePlan, PlannedSeat};
+use crate::starts::{BattlePlan, PlannedSeat};
 use crate::state::test_context;
 use crate::{
     Clocks, CorrespondenceView, Digest, EndBattle, EndReason, Fingerprint, LATEST_LEVEL, Machine,

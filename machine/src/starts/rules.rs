@@ -1,0 +1,223 @@
+//! The ways to start a battle, and the rules that each of them follows. `starts/mod.rs` applies them.
+
+use serde::{Deserialize, Serialize};
+
+use super::blocks::BlocksView;
+use crate::backend::AssignmentsView;
+use crate::bans::BansView;
+use crate::battles::input::Clocks;
+use crate::erasures::state::check_not_erased;
+use crate::ids::{PlayerId, SessionKey};
+use crate::levels::CORRESPONDENCE_LEVEL;
+use crate::limits::ASSIGNMENTS_MAX;
+use crate::nodes::capacity::StartKind;
+use crate::private_rooms::PrivateRoomRejection;
+use crate::queues::QueueConfig;
+use crate::records::Records;
+use crate::rejection::Rejection;
+use crate::state::{ApplyContext, Machine};
+
+/// How the players of a battle have met. Append-only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Origin {
+    /// A queue has paired them.
+    Queue,
+    /// They are members of a private room.
+    PrivateRoom,
+    /// They have accepted an invitation to a correspondence battle.
+    Invitation,
+    /// A studio's backend has named them.
+    Backend,
+    /// They have played the battle before this one.
+    Rematch,
+}
+
+/// Who may find and watch a battle, besides its players, the backend and operators. Append-only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Audience {
+    /// Everybody.
+    Listed,
+    /// Whoever has its id, which is in no public list.
+    ByLink,
+    /// The members of its private room.
+    Members {
+        /// Whether its report is in the public lists all the same, where the built-in game's clients look for it.
+        lists_report: bool,
+    },
+}
+
+impl Audience {
+    /// Returns whether strangers find the battle's report in lists.
+    pub fn lists_report(self) -> bool {
+        matches!(self, Self::Listed | Self::Members { lists_report: true })
+    }
+
+    /// Returns whether whoever has the battle's id may watch it.
+    pub fn admits_strangers(self) -> bool {
+        matches!(self, Self::Listed | Self::ByLink)
+    }
+}
+
+/// The rules for the battles of one origin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Policy {
+    /// Whether a start is refused for a player who is banned or erased. Both also remove a player's tickets and
+    /// memberships.
+    pub(crate) checks_accounts: bool,
+    pub(crate) blocks: Blocks,
+    pub(crate) when_busy: WhenBusy,
+    pub(crate) rated: Rated,
+    /// The audience, unless the plan has another.
+    pub(crate) audience: Audience,
+}
+
+/// The blocks that keep a player out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Blocks {
+    /// Those between the player and any other, in either direction.
+    All,
+    /// Those of the host.
+    OfHost,
+    Ignored,
+}
+
+/// What happens while the cluster is full, or a player has as many battles as they may.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WhenBusy {
+    /// The players' tickets wait.
+    Waits,
+    /// A ticket is refused if the cluster is full. It already counts as one of its player's battles.
+    RefusesTicket,
+    /// The start is refused.
+    Refuses,
+    /// The start is refused, and one live battle is a player's limit.
+    RefusesSecond,
+}
+
+/// Whether a battle is rated, if its rule set has ratings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Rated {
+    Always,
+    WithoutBots,
+    Never,
+}
+
+impl Policy {
+    /// Returns the rules that apply at a feature level.
+    pub(crate) fn of(origin: Origin, level: u32) -> Self {
+        let members = Audience::Members { lists_report: false };
+        let (blocks, when_busy, rated, audience) = match origin {
+            Origin::Queue => (Blocks::All, WhenBusy::Waits, Rated::WithoutBots, Audience::Listed),
+            Origin::PrivateRoom => (Blocks::OfHost, WhenBusy::Refuses, Rated::Never, members),
+            Origin::Invitation => {
+                (Blocks::All, WhenBusy::RefusesTicket, Rated::Never, Audience::ByLink)
+            }
+            Origin::Backend => {
+                (Blocks::Ignored, WhenBusy::RefusesSecond, Rated::Always, Audience::Listed)
+            }
+            Origin::Rematch => (Blocks::All, WhenBusy::Waits, Rated::Never, Audience::Listed),
+        };
+        Self { checks_accounts: true, blocks, when_busy, rated, audience }.at_level(origin, level)
+    }
+}
+
+impl Machine {
+    /// Checks that a battle may start for these sessions, or that their tickets may wait for it. A player who takes part
+    /// without a session of their own has their away session. The order of the checks decides which error clients get.
+    pub(crate) fn admit(
+        &self,
+        ctx: &ApplyContext<'_>,
+        origin: Origin,
+        (rule_set, clocks): (&QueueConfig, Clocks),
+        sessions: &[SessionKey],
+    ) -> Result<(), Rejection> {
+        let policy = Policy::of(origin, self.level);
+        if policy.when_busy != WhenBusy::Waits {
+            self.check_capacity(StartKind::direct(clocks))?;
+        }
+        if origin == Origin::Backend && AssignmentsView::new(ctx.records).count() >= ASSIGNMENTS_MAX
+        {
+            return Err(Rejection::CorrespondenceFull);
+        }
+        if sessions.iter().any(|it| !it.is_away() && self.rooms.live_seat(it).is_some()) {
+            return Err(PrivateRoomRejection::InBattle.into());
+        }
+        for session in sessions {
+            if policy.checks_accounts {
+                self.check_account(ctx, origin, session.player)?;
+            }
+            let limit = match policy.when_busy {
+                WhenBusy::Waits | WhenBusy::RefusesTicket => continue,
+                WhenBusy::Refuses => rule_set.battles_at_once,
+                WhenBusy::RefusesSecond => 1,
+            };
+            if clocks.is_correspondence() {
+                self.check_correspondent(ctx.records, session)?;
+            } else if self.has_battles(session.player, limit) {
+                return Err(PrivateRoomRejection::InBattle.into());
+            }
+        }
+        Ok(())
+    }
+
+    fn check_account(
+        &self,
+        ctx: &ApplyContext<'_>,
+        origin: Origin,
+        player: PlayerId,
+    ) -> Result<(), Rejection> {
+        check_not_erased(ctx, player)?;
+        // Only the backend can name a player who has had no session.
+        let may_be_unknown = origin == Origin::Backend && !self.uses_external_database();
+        if may_be_unknown && ctx.records.player(player).is_none() {
+            Err(Rejection::PlayerUnknown)
+        } else if BansView::new(ctx.records).find(player, None, ctx.wall).is_some() {
+            Err(Rejection::Banned)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks that a session may have one more correspondence battle.
+    fn check_correspondent(
+        &self,
+        records: &dyn Records,
+        session: &SessionKey,
+    ) -> Result<(), Rejection> {
+        if self.level < CORRESPONDENCE_LEVEL {
+            return Err(Rejection::UnsupportedByNode);
+        }
+        if !session.is_away() {
+            self.check_authenticated(session)?;
+        }
+        self.check_game_limit(records, session.player)
+    }
+
+    /// Opponents learn a guest's id, which must not be enough to play that guest's moves while they are away.
+    pub(crate) fn check_authenticated(&self, key: &SessionKey) -> Result<(), Rejection> {
+        let session = self.sessions.get(key).ok_or(Rejection::NotConnected)?;
+        if session.authenticated { Ok(()) } else { Err(Rejection::TokenRequired) }
+    }
+
+    /// Returns whether a player has reached a limit on live battles. 0 is no limit.
+    pub(crate) fn has_battles(&self, player: PlayerId, limit: u32) -> bool {
+        limit > 0 && self.rooms.live_of_player(player).nth(limit as usize - 1).is_some()
+    }
+
+    /// Returns whether a block keeps a newcomer from joining a player, who in a private room is the host.
+    pub(crate) fn is_kept_out(
+        &self,
+        records: &dyn Records,
+        origin: Origin,
+        newcomer: PlayerId,
+        other: PlayerId,
+    ) -> bool {
+        match Policy::of(origin, self.level).blocks {
+            Blocks::All => BlocksView::new(records).is_either_blocked(newcomer, other),
+            Blocks::OfHost => {
+                !newcomer.is_bot() && BlocksView::new(records).has_blocked(other, newcomer)
+            }
+            Blocks::Ignored => false,
+        }
+    }
+}
