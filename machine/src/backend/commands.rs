@@ -23,7 +23,7 @@ use crate::queues::QueueConfig;
 use crate::ratings::Rating;
 use crate::rejection::Rejection;
 use crate::seats::Seats;
-use crate::starts::rules::{Audience, Origin};
+use crate::starts::rules::{Audience, Origin, Start};
 use crate::starts::{BattlePlan, PlannedSeat};
 use crate::state::{ApplyContext, Machine};
 
@@ -130,7 +130,8 @@ impl StartBattle {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
         let players = self.seats.each_ref().map(|it| SessionKey::away(it.player));
-        machine.admit(ctx, Origin::Backend, (&self.queue, self.clocks), players.as_slice())
+        let start = Start { origin: Origin::Backend, rule_set: &self.queue };
+        machine.admit(ctx, start, self.clocks, players.as_slice())
     }
 
     /// Stores what the battle needs from the external database, and chooses the session that takes the seat.

@@ -20,7 +20,7 @@ use crate::queues::commands::{JoinChecked, JoinQueue};
 use crate::queues::tickets::Ticket;
 use crate::queues::view::TicketView;
 use crate::rejection::Rejection;
-use crate::starts::rules::Origin;
+use crate::starts::rules::{Origin, Start};
 use crate::starts::seating::Terms;
 use crate::state::{ApplyContext, Machine};
 
@@ -166,17 +166,15 @@ impl PostTicket {
         let has_room =
             || (machine.queue.len() < AWAY_TICKETS_MAX).then_some(()).ok_or(Rejection::QueueFull);
         let player = join.session.player;
-        let admit = || {
-            machine.admit(
-                ctx,
-                Origin::Invitation,
-                (queue, join.clocks),
-                &[SessionKey::away(player)],
-            )
-        };
+        let start = Start { origin: Origin::Invitation, rule_set: queue };
+        let admit = || machine.admit(ctx, start, join.clocks, &[SessionKey::away(player)]);
         let WantedOpponent::Inviter(inviter) = &self.opponent else {
             if self.terms.seats.max() == 1 {
                 admit()?;
+            } else if self.opponent == WantedOpponent::Invited {
+                machine.admit_ticket(ctx, start, player, &[])?;
+            } else if self.request.rematch_of.is_none() {
+                machine.admit_ticket(ctx, Start { origin: Origin::Queue, ..start }, player, &[])?;
             }
             return has_room();
         };
@@ -184,26 +182,18 @@ impl PostTicket {
         let invitation = invitation.ok_or(PrivateRoomRejection::Unknown)?;
         let Invitation { terms, guests, .. } = invitation.invitation;
         let mut tickets = guests.iter().filter_map(|guest| machine.queue.get(guest));
-        let keeps_out = |it: &SessionKey| {
-            machine.is_kept_out(ctx.records, Origin::Invitation, player, it.player)
-        };
         if inviter.player == player {
-            Err(PrivateRoomRejection::TargetIsSelf.into())
-        } else if keeps_out(inviter) || guests.iter().any(keeps_out) {
-            // A player is never told of a block.
-            Err(PrivateRoomRejection::Unknown.into())
-        } else if machine.queue.checks.is_held(invitation.position)
+            return Err(PrivateRoomRejection::TargetIsSelf.into());
+        }
+        machine.check_against(ctx.records, start, player, [inviter].into_iter().chain(guests))?;
+        if machine.queue.checks.is_held(invitation.position)
             || tickets.any(|it| machine.queue.checks.is_held(it.position))
             || invitation.queue.is_none_or(|(it, _)| it.rule_set != queue.rule_set)
         {
-            Err(PrivateRoomRejection::RulesChanged.into())
-        } else if let Err(rejection) = admit() {
-            Err(rejection)
-        } else if guests.len() + 2 < terms.seats.max() {
-            has_room()
-        } else {
-            Ok(())
+            return Err(PrivateRoomRejection::RulesChanged.into());
         }
+        admit()?;
+        if guests.len() + 2 < terms.seats.max() { has_room() } else { Ok(()) }
     }
 }
 

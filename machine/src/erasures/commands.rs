@@ -30,7 +30,7 @@ use crate::state::{ApplyContext, Machine};
 /// stripped of messages. Last, their ratings, blocks and logins are removed, along with their account if the cluster
 /// stores it.
 ///
-/// The id remains in short-lived data and in other players' records, until [`AdvanceErasure`](crate::AdvanceErasure)
+/// The id remains in short-lived data and in other players' records, until [`AdvanceErasure`]
 /// removes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasePlayer {

@@ -96,7 +96,7 @@ impl fmt::Display for NodeUp {
     }
 }
 
-/// Replaces the [engines](crate::packs::engines) that the proposing process has announced, after an executable was removed,
+/// Replaces the engines that the proposing process has announced, after an executable was removed,
 /// changed or restored. A process that withdraws a needed one keeps the runners that it has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetEngines {

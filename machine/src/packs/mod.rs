@@ -2,7 +2,7 @@
 //!
 //! A pack is uploaded in parts, one [`StorePack`](crate::StorePack) each, and becomes usable once the last part is
 //! stored. It is therefore on a majority of nodes before any battle refers to it, and a node that lacks it can load it
-//! from here. The bytes are opaque to the state machine. A pack may also refer to a list of [assets](crate::packs::assets).
+//! from here. The bytes are opaque to the state machine. A pack may also refer to a list of [`assets`].
 //!
 //! Each pack has a row with a number, which is part of the keys of its chunks. Numbers increase, so the oldest pack has
 //! the smallest. Eviction is implemented in `packs/state.rs`.

@@ -26,7 +26,6 @@ use crate::limits::{
 };
 use crate::rejection::Rejection;
 use crate::seats::Seat;
-use crate::starts::rules::Origin;
 use crate::starts::seating::Terms;
 use crate::state::{ApplyContext, Machine};
 
@@ -144,9 +143,8 @@ impl CommandHandler for JoinPrivateRoom {
             && machine.level() >= LATE_SPECTATORS_LEVEL
             && persistent::wait_ms(ctx.records, &self.code).is_some();
         // A player is never told of a block.
-        let private_room = private_room.filter(|it| {
-            !machine.is_kept_out(ctx.records, Origin::PrivateRoom, self.session.player, it.host)
-        });
+        let private_room =
+            private_room.filter(|it| !machine.hides_private_room(ctx.records, it, &self.session));
         self.check(private_room.ok_or(PrivateRoomRejection::Unknown)?, may_be_late)?;
         if machine.kicks.contains(&self.code, self.session.player, ctx.now) {
             return Err(PrivateRoomRejection::Kicked.into());

@@ -20,7 +20,7 @@ use crate::limits::TEAM_BYTES_MAX;
 use crate::queues::QueueConfig;
 use crate::rejection::Rejection;
 use crate::seats::Seats;
-use crate::starts::rules::{Audience, Origin};
+use crate::starts::rules::{Audience, Origin, Start};
 use crate::starts::seating::Terms;
 use crate::starts::{BattlePlan, PlannedSeat};
 use crate::state::{ApplyContext, Machine};
@@ -210,7 +210,7 @@ impl StartPrivateRoom {
         rule_set.seating.sides.clone_from(&self.terms.sides);
         let (origin, clocks) = (Origin::PrivateRoom, self.clocks);
         let sessions = seats.each_ref().map(|it| it.session.clone());
-        machine.admit(ctx, origin, (&rule_set, clocks), sessions.as_slice())?;
+        machine.admit(ctx, Start { origin, rule_set: &rule_set }, clocks, sessions.as_slice())?;
         let is_persistent = persistent::wait_ms(ctx.records, &room.code).is_some();
         let seats = match room.last_result.as_ref().filter(|_| is_persistent) {
             Some(last) if machine.level < TABLES_LEVEL => seats.rotated_after(&last.players),

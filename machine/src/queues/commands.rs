@@ -20,7 +20,7 @@ use crate::ratings::{self, Rating};
 use crate::records::Records;
 use crate::rejection::Rejection;
 use crate::rematches::Rematch;
-use crate::starts::rules::Origin;
+use crate::starts::rules::{Origin, Start};
 use crate::state::{ApplyContext, Machine};
 
 /// Adds a session to a queue. If another pack has been activated since its team was validated, the ticket is put on
@@ -52,15 +52,17 @@ impl JoinChecked {
         ctx: &ApplyContext<'_>,
     ) -> Result<Option<Rematch>, Rejection> {
         let Some(of) = *self.rematch_of else { return Ok(None) };
+        let start = Start { origin: Origin::Rematch, rule_set: &self.queue };
+        let author = self.join.session.player;
         let fits = |it: &Rematch| {
             let players = it.players.each_ref().map(|it| SessionKey::away(*it));
-            let rules = (&self.queue, self.join.clocks);
             it.rule_set == self.queue.rule_set
                 && self.queue.seating.range.contains(it.players.count())
                 && it.is_correspondence == self.join.clocks.is_correspondence()
-                && machine.admit(ctx, Origin::Rematch, rules, players.as_slice()).is_ok()
+                && it.players.iter().all(|it| machine.check_player(ctx, start, *it).is_ok())
+                && machine.check_against(ctx.records, start, author, &players).is_ok()
         };
-        let rematch = machine.rematch(ctx.records, self.join.session.player, of).filter(fits);
+        let rematch = machine.rematch(ctx.records, author, of).filter(fits);
         rematch.map(Some).ok_or(Rejection::RematchUnavailable)
     }
 }
@@ -136,6 +138,10 @@ impl JoinQueue {
         }
         if self.clocks.is_correspondence() {
             return Err(Rejection::InputInvalid);
+        }
+        if rematch.is_none() {
+            let start = Start { origin: Origin::Queue, rule_set: queue };
+            machine.admit_ticket(ctx, start, self.session.player, &[])?;
         }
         let before = machine.take_ticket(&self.session);
         if before.is_none() && machine.queue.len() >= TICKETS_MAX {

@@ -20,7 +20,7 @@ use crate::nodes::capacity::StartKind;
 use crate::ratings::{RATING_START, RatingsView};
 use crate::records::Records;
 use crate::seats::Seats;
-use crate::starts::rules::Origin;
+use crate::starts::rules::{Origin, Start};
 use crate::starts::{BattlePlan, PlannedSeat};
 use crate::state::{ApplyContext, Machine};
 
@@ -58,7 +58,7 @@ pub(crate) struct FoundPlayers {
     pub(crate) starts_at: Option<LogTime>,
     /// The time at which another waiting player may become eligible.
     pub(crate) next_at: Option<LogTime>,
-    /// One of them whose block has kept out another player.
+    /// One of them with whom another player may not play.
     blocker: Option<PlayerId>,
 }
 
@@ -250,7 +250,7 @@ impl Machine {
         }
     }
 
-    /// Removes these tickets, and returns the plan of their battle.
+    /// Removes these tickets, and returns the plan of their battle, unless a rule for starts refuses one of them.
     pub(crate) fn take_tickets(
         &mut self,
         ctx: &mut ApplyContext<'_>,
@@ -260,6 +260,9 @@ impl Machine {
     ) -> Option<BattlePlan> {
         let entry = self.queue.by_rule_set.get(sessions.first()?);
         let rule_set = entry.map_or_else(QueueConfig::casual, |entry| entry.config.clone());
+        if !self.readmit_tickets(ctx, Start { origin, rule_set: &rule_set }, &sessions) {
+            return None;
+        }
         let take = |session: SessionKey| Some((self.take_ticket(&session)?, session));
         let tickets = Seats::new(sessions.into_iter().filter_map(take).collect())?;
         let away = || tickets.iter().filter(|(_, session)| session.is_away());
@@ -272,7 +275,7 @@ impl Machine {
         Some(BattlePlan { origin, pack, rule_set, clocks, options, audience: None, seats })
     }
 
-    /// Searches for the other players of a pairable ticket's battle. If a block by one of them keeps the battle from
+    /// Searches for the other players of a pairable ticket's battle. If a rule about one of them keeps the battle from
     /// starting, the search is repeated without that player.
     pub(crate) fn find_players(
         &self,
@@ -311,6 +314,7 @@ impl Machine {
         };
         let Some(pool) = self.queue.by_rule_set.candidates(&config.rule_set) else { return found };
         let range = config.seating.range;
+        let start = Start { origin: Origin::Queue, rule_set: config };
         let blocker = Cell::new(None);
         while found.positions.len() < range.max() {
             let eligibility = |own: &Candidate, other: &Candidate| {
@@ -319,9 +323,9 @@ impl Machine {
                 if skipped.contains(&other.player) || partners().any(|it| it == other.player) {
                     return Eligibility::Never;
                 }
-                let is_blocked =
-                    |it: &PlayerId| self.is_kept_out(records, Origin::Queue, other.player, *it);
-                if let Some(partner) = partners().find(is_blocked) {
+                let is_refused =
+                    |it: &PlayerId| self.check_pair(records, start, (other.player, *it)).is_err();
+                if let Some(partner) = partners().find(is_refused) {
                     blocker.set(Some(partner));
                     return Eligibility::Never;
                 }
@@ -357,7 +361,8 @@ impl Machine {
         other: &Candidate,
     ) -> Eligibility {
         let (a, b) = (one.player, other.player);
-        if self.is_kept_out(records, Origin::Queue, a, b) {
+        let start = Start { origin: Origin::Queue, rule_set: config };
+        if self.check_pair(records, start, (a, b)).is_err() {
             return Eligibility::Never;
         }
         if config.seating.range.max() > 2 {

@@ -71,7 +71,7 @@ pub enum WaitReason {
     OffersRematch,
     /// No other ticket in this queue is pairable.
     Alone,
-    /// All other tickets are excluded by a block in either direction or belong to the same player.
+    /// All other tickets belong to the same player, or are excluded by a rule between two players, such as a block.
     NoEligibleOpponent,
     /// The only eligible opponent was the player's last one, and other players are queued.
     RematchDelayed {

@@ -269,7 +269,7 @@ impl fmt::Display for SaveCheckpoint {
     }
 }
 
-/// Appends an [`Input::Pause`](crate::Input::Pause), which pauses the clocks while a player's node rebuilds the battle.
+/// Appends an [`Input::Pause`], which pauses the clocks while a player's node rebuilds the battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseClocks {
     /// The battle's room.

@@ -1,5 +1,5 @@
-//! Starts battles. Each origin makes a [`BattlePlan`], has [`Machine::admit`] check its players by the origin's
-//! [`Policy`], and passes it to [`Machine::start`]. Tickets that wait are checked with the same predicates.
+//! Starts battles. Each origin makes a [`BattlePlan`], has its players checked by the [`rules`], and passes it to
+//! [`Machine::start`].
 
 pub(crate) mod blocks;
 pub(crate) mod links;

@@ -1,4 +1,14 @@
-//! The ways to start a battle, and the rules that each of them follows. `starts/mod.rs` applies them.
+//! The ways to start a battle, and the rules that each of them follows (docs/starts.md).
+//!
+//! A rule is about one player ([`Machine::check_player`]) or between two ([`Machine::check_pair`]). Every origin calls
+//! both, so a new rule needs no code elsewhere. What differs between origins is a field of [`Policy`].
+//!
+//! | The rules are checked | If one refuses |
+//! |---|---|
+//! | when a backend or a private room starts a battle, unless that is peer-to-peer | the start is rejected |
+//! | when a player joins a queue, offers a rematch, or posts or accepts an invitation | the request is rejected |
+//! | when a queue searches for opponents (only pairs) | it takes others; `wait_status` says `NoEligibleOpponent` |
+//! | before the battle of tickets starts, because they may have waited | that ticket is removed, and the others wait on |
 
 use serde::{Deserialize, Serialize};
 
@@ -6,6 +16,7 @@ use super::blocks::BlocksView;
 use crate::backend::AssignmentsView;
 use crate::bans::BansView;
 use crate::battles::input::Clocks;
+use crate::effect::Effect;
 use crate::erasures::state::check_not_erased;
 use crate::ids::{PlayerId, SessionKey};
 use crate::levels::CORRESPONDENCE_LEVEL;
@@ -121,20 +132,102 @@ impl Policy {
     }
 }
 
+/// The battle that a rule is asked about.
+#[derive(Clone, Copy)]
+pub(crate) struct Start<'a> {
+    pub(crate) origin: Origin,
+    pub(crate) rule_set: &'a QueueConfig,
+}
+
 impl Machine {
-    /// Checks that a battle may start for these sessions, or that their tickets may wait for it. A player who takes part
-    /// without a session of their own has their away session. The order of the checks decides which error clients get.
+    /// Checks the rules about one player.
+    pub(crate) fn check_player(
+        &self,
+        ctx: &ApplyContext<'_>,
+        start: Start<'_>,
+        player: PlayerId,
+    ) -> Result<(), Rejection> {
+        if Policy::of(start.origin, self.level).checks_accounts {
+            self.check_account(ctx, start.origin, player)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the rules between two players, whose order must not matter. A queue asks for each candidate, so they have
+    /// to be cheap, and it asks again only when a ticket searches.
+    pub(crate) fn check_pair(
+        &self,
+        records: &dyn Records,
+        start: Start<'_>,
+        (one, other): (PlayerId, PlayerId),
+    ) -> Result<(), Rejection> {
+        // A host's blocks apply only to joining their room.
+        let blocks = Policy::of(start.origin, self.level).blocks;
+        if blocks == Blocks::All && self.is_kept_out(records, start.origin, one, other) {
+            // A player is never told of a block.
+            return Err(PrivateRoomRejection::Unknown.into());
+        }
+        Ok(())
+    }
+
+    /// Checks that a player may play with each of these.
+    pub(crate) fn check_against<'a>(
+        &self,
+        records: &dyn Records,
+        start: Start<'_>,
+        player: PlayerId,
+        others: impl IntoIterator<Item = &'a SessionKey>,
+    ) -> Result<(), Rejection> {
+        let mut others = others.into_iter().filter(|it| it.player != player);
+        others.try_for_each(|it| self.check_pair(records, start, (player, it.player)))
+    }
+
+    /// Checks that a player may have a ticket for a battle with these others.
+    pub(crate) fn admit_ticket(
+        &self,
+        ctx: &ApplyContext<'_>,
+        start: Start<'_>,
+        player: PlayerId,
+        others: &[SessionKey],
+    ) -> Result<(), Rejection> {
+        if !self.checks_tickets() {
+            return Ok(());
+        }
+        self.check_player(ctx, start, player)?;
+        self.check_against(ctx.records, start, player, others)
+    }
+
+    /// Returns whether the battle of these tickets may start now. If not, removes the first ticket that is refused.
+    pub(crate) fn readmit_tickets(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        start: Start<'_>,
+        sessions: &[SessionKey],
+    ) -> bool {
+        for (at, session) in sessions.iter().enumerate() {
+            if let Err(rejection) = self.admit_ticket(ctx, start, session.player, &sessions[..at]) {
+                self.lose_ticket(ctx, session);
+                let (session, rejection) = (session.clone(), Some(rejection.code().into()));
+                ctx.emit(Effect::TicketRechecked { session, rejection });
+                sessions.iter().for_each(|it| self.search_again(it.player));
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Checks that a battle may start at once for these sessions. A player who takes part without a session of their own
+    /// has their away session. The order of the checks decides which error clients get.
     pub(crate) fn admit(
         &self,
         ctx: &ApplyContext<'_>,
-        origin: Origin,
-        (rule_set, clocks): (&QueueConfig, Clocks),
+        start: Start<'_>,
+        clocks: Clocks,
         sessions: &[SessionKey],
     ) -> Result<(), Rejection> {
+        let Start { origin, rule_set } = start;
         let policy = Policy::of(origin, self.level);
-        if policy.when_busy != WhenBusy::Waits {
-            self.check_capacity(StartKind::direct(clocks))?;
-        }
+        self.check_capacity(StartKind::direct(clocks))?;
         if origin == Origin::Backend && AssignmentsView::new(ctx.records).count() >= ASSIGNMENTS_MAX
         {
             return Err(Rejection::CorrespondenceFull);
@@ -142,10 +235,9 @@ impl Machine {
         if sessions.iter().any(|it| !it.is_away() && self.rooms.live_seat(it).is_some()) {
             return Err(PrivateRoomRejection::InBattle.into());
         }
-        for session in sessions {
-            if policy.checks_accounts {
-                self.check_account(ctx, origin, session.player)?;
-            }
+        for (at, session) in sessions.iter().enumerate() {
+            self.check_player(ctx, start, session.player)?;
+            self.check_against(ctx.records, start, session.player, &sessions[..at])?;
             let limit = match policy.when_busy {
                 WhenBusy::Waits | WhenBusy::RefusesTicket => continue,
                 WhenBusy::Refuses => rule_set.battles_at_once,
