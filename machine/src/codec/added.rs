@@ -20,6 +20,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Added<T, const LEVEL: u32>(pub T);
 
 impl<T: Default + PartialEq, const LEVEL: u32> Added<T, LEVEL> {
+    /// Returns the value if the cluster's feature level has this field, and the default otherwise.
+    pub(crate) fn at_level(level: u32, value: T) -> Self {
+        Self(if level >= LEVEL { value } else { T::default() })
+    }
+
     /// Returns the lowest layout that holds this value.
     pub(crate) fn layout(&self) -> u32 {
         if self.0 == T::default() { 0 } else { LEVEL }

@@ -71,6 +71,12 @@ pub(crate) fn encode(format: u8, value: &impl Serialize) -> Vec<u8> {
     encode_from(0, value, |level| header(format, level))
 }
 
+/// Returns the lowest layout that holds a value, which is the feature level that its added fields need.
+pub(crate) fn layout_of(value: &impl Serialize) -> u32 {
+    encode_from(0, value, |level| vec![u8::try_from(level).expect("a level fits in a byte")])[0]
+        .into()
+}
+
 /// Encodes a snapshot in a layout of at least `level`.
 pub(crate) fn encode_snapshot(level: u32, value: &impl Serialize) -> Vec<u8> {
     encode_from(level, value, |level| match SNAPSHOT_VERSIONS.iter().find(|it| it.1 == level) {

@@ -13,7 +13,7 @@ use crate::battles::outcome::Outcome;
 use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::RoomId;
-use crate::levels::{BACKLOG_LEVEL, SCRIPTED_LEVEL, TABLES_LEVEL};
+use crate::levels::{BACKLOG_LEVEL, SCRIPTED_LEVEL};
 use crate::limits::{REPORTS_MAX, REPORTS_WAITING_MAX};
 use crate::seats::PerSeat;
 use crate::state::{ApplyContext, Machine};
@@ -42,7 +42,7 @@ impl Machine {
             }
         }
         let view = ReportsView::new(ctx.records);
-        let audience = self.audience(ctx.records, room).filter(|_| self.level >= TABLES_LEVEL);
+        let audience = self.audience(ctx.records, room);
         let mut row = ReportRow {
             room,
             players: setup.player_ids(),
@@ -52,7 +52,7 @@ impl Machine {
             numbers: PerSeat::default(),
             end: None,
             messages: ReportMessages::None,
-            is_unlisted: Added(audience.is_some_and(|it| !it.lists_report())),
+            is_unlisted: Added::at_level(self.level, audience.is_some_and(|it| !it.lists_report())),
             unlisted_before: Added(view.unlisted_totals(&setup.player_ids())),
         };
         self.erased_in(ctx.records, setup).into_iter().for_each(|it| row.anonymise(it));

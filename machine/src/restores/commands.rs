@@ -14,7 +14,7 @@ use crate::bans::commands::PutBan;
 use crate::bans::{self, Ban};
 use crate::battles::input::{Digest, Input};
 use crate::battles::outcome::Outcome;
-use crate::codec::Added;
+use crate::codec::{self, Added};
 use crate::commands::CommandHandler;
 use crate::correspondence::CorrespondenceView;
 use crate::erasures::state::check_not_erased;
@@ -31,7 +31,7 @@ use crate::state::{ApplyContext, Machine};
 use crate::webhooks::{Subject, WebhooksView, WebhooksWriter};
 
 /// Records the cluster's id. If it had another, it was restored or recovered, and
-/// [`AdvanceRestore`](crate::AdvanceRestore) follows.
+/// [`AdvanceRestore`] follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BeginEpoch {
     /// The cluster's id.
@@ -114,7 +114,8 @@ impl CommandHandler for AdoptArchived {
 
     fn required_level(&self) -> u32 {
         let has_access = self.protections.iter().any(|it| matches!(it, Protection::Access(..)));
-        if has_access { DEFAULTS_LEVEL } else { Self::LEVEL }
+        let level = if has_access { DEFAULTS_LEVEL } else { Self::LEVEL };
+        level.max(codec::layout_of(&self.results))
     }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {

@@ -1,5 +1,9 @@
 //! The one result of each ended battle: its fields, how they are filled, and how a player is removed from them.
 //! Everything that tells a result reads this record.
+//!
+//! A new field is an [`Added`] at the end of [`ResultRecord`] or [`ResultSeat`]. The compiler then asks for it in three
+//! functions of this file: `released` (the default), `result_in` (the value, through [`Added::at_level`]) and
+//! `anonymise`.
 
 pub(crate) mod status;
 mod store;
@@ -13,7 +17,7 @@ use self::status::{SeatStatus, status_of};
 pub use self::store::ResultsView;
 pub(crate) use self::store::ResultsWriter;
 use crate::backend::{Assignment, AssignmentsView};
-use crate::battles::input::Input;
+use crate::battles::input::{Input, SetupSeat};
 use crate::battles::outcome::{ABORTED, BattleResult, EXPIRED, EndReason, Outcome};
 use crate::battles::rooms::Room;
 use crate::clock::{LogTime, WallTime};
@@ -85,11 +89,10 @@ impl ResultRecord {
     pub fn released(
         room: RoomId,
         players: &Seats<PlayerId>,
-        BattleResult { outcome, reason }: &BattleResult,
+        told: &BattleResult,
         ended: WallTime,
     ) -> Self {
         let seat = |player| ResultSeat { player, name: "".into(), status: None, rating: None };
-        let fallback = || outcome.map_or(ABORTED, |it| it.reason.name()).into();
         Self {
             room,
             rule_set: None,
@@ -99,8 +102,8 @@ impl ResultRecord {
             is_unlisted: false,
             started: ended,
             ended,
-            outcome: *outcome,
-            reason: reason.clone().unwrap_or_else(fallback),
+            outcome: told.outcome,
+            reason: reason_of(told),
             seats: players.clone().map(seat),
             sides: Sides::default(),
             assignment: None,
@@ -129,10 +132,27 @@ impl ResultRecord {
     /// Removes a player, and the rules' own reason, which may name them.
     pub fn anonymise(&mut self, player: PlayerId) {
         let Some(at) = self.seats.find(|it| it.player == player) else { return };
-        let seat = &mut self.seats[at];
-        (seat.player, seat.name, seat.rating) = (PlayerId::erased(at), ERASED_NAME.into(), None);
-        if let Some(outcome) = self.outcome.filter(|_| !self.is_by_leaving()) {
-            self.reason = outcome.reason.name().into();
+        let is_by_leaving = self.is_by_leaving();
+        // The patterns are exhaustive, so that nobody adds a field without deciding whether it can identify a player.
+        let Self {
+            outcome,
+            reason,
+            seats,
+            room: _,
+            rule_set: _,
+            is_correspondence: _,
+            is_scripted: _,
+            has_report: _,
+            is_unlisted: _,
+            started: _,
+            ended: _,
+            sides: _,
+            assignment: _,
+        } = self;
+        let ResultSeat { player, name, rating, status: _ } = &mut seats[at];
+        (*player, *name, *rating) = (PlayerId::erased(at), ERASED_NAME.into(), None);
+        if let Some(outcome) = outcome.filter(|_| !is_by_leaving) {
+            *reason = outcome.reason.name().into();
         }
     }
 
@@ -182,6 +202,10 @@ impl ResultRecord {
     }
 }
 
+fn reason_of(BattleResult { outcome, reason }: &BattleResult) -> Arc<str> {
+    reason.clone().unwrap_or_else(|| outcome.map_or(ABORTED, |it| it.reason.name()).into())
+}
+
 /// A new result, and its players' ratings before it counts.
 pub(crate) struct Unrated(ResultRecord, Seats<Option<Rating>>);
 
@@ -213,20 +237,27 @@ impl Machine {
         told: &BattleResult,
         ended: WallTime,
     ) -> ResultRecord {
-        let mut record = ResultRecord {
+        let seat = |it: &SetupSeat| ResultSeat {
+            player: it.player,
+            name: Arc::clone(&it.name),
+            status: None,
+            rating: None,
+        };
+        ResultRecord {
+            room: id,
             rule_set: self.rooms.modes.get(&id).map(|mode| mode.rule_set.clone()),
             is_correspondence: room.is_correspondence(),
             is_scripted: room.setup.pack.is_scripted(),
-            is_unlisted: self.audience(records, id).is_some_and(|it| !it.lists_report()),
             has_report: self.reports.enabled,
+            is_unlisted: self.audience(records, id).is_some_and(|it| !it.lists_report()),
             started: room.setup.wall,
+            ended,
+            outcome: told.outcome,
+            reason: reason_of(told),
+            seats: room.setup.players.each_ref().map(seat),
+            sides: Sides::default(),
             assignment: AssignmentsView::new(records).get(id),
-            ..ResultRecord::released(id, &room.setup.player_ids(), told, ended)
-        };
-        for (seat, player) in record.seats.iter_mut().zip(&room.setup.players) {
-            seat.name = Arc::clone(&player.name);
         }
-        record
     }
 
     /// Stores the result of a battle that has just ended, unless a restore has adopted one.
