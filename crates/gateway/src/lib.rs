@@ -5,7 +5,6 @@ pub mod announce;
 pub mod auth;
 pub mod health;
 pub mod net;
-mod released;
 pub mod secret_id;
 pub mod socketio;
 pub mod sockets;

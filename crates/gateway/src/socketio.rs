@@ -66,7 +66,6 @@ pub use self::settings::{ClockSettings, GatewayAuth, GatewaySettings};
 use self::spectator_replicas::SpectatorReplicas;
 use self::spectators::Spectators;
 use crate::auth::guests::RecentGuests;
-use crate::released::Precedence;
 use serverv2_base::events::Event;
 use serverv2_battle::engines::Engines;
 use serverv2_battle::host::{BattleHost, EmitBatcher};
@@ -101,7 +100,6 @@ pub struct Gateway {
     /// The sessions connected to this node.
     pub sessions: Arc<LocalSessions>,
     pub(crate) acks: Arc<Acks>,
-    precedence: Arc<Precedence>,
     pub(crate) engines: Engines,
     tokens: Arc<TokenKeys>,
     accounts: Arc<dyn Accounts>,
@@ -182,7 +180,6 @@ impl Gateway {
         let batcher: EmitBatcher = Arc::new(move |emit| send_queue::batched(&runtime, emit));
         let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, &batcher)?);
         let (sessions, acks) = (Arc::<LocalSessions>::default(), Arc::<Acks>::default());
-        let precedence = Arc::<Precedence>::default();
         let (delivered_sender, delivered) = watch::channel(0);
         let counters = Arc::<SocketCounters>::default();
         let replicas = SpectatorReplicas::new(cluster.clone(), host.clone());
@@ -192,7 +189,6 @@ impl Gateway {
             sessions: sessions.clone(),
             host: host.clone(),
             acks: acks.clone(),
-            precedence: precedence.clone(),
             counters: counters.clone(),
             accounts: accounts.clone(),
             reports: reports.clone(),
@@ -224,7 +220,6 @@ impl Gateway {
             host,
             sessions,
             acks,
-            precedence,
             guests: Arc::default(),
             engines,
             tokens,

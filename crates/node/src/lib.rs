@@ -11,7 +11,6 @@ pub mod operator;
 mod outbound;
 mod packs;
 pub mod pages;
-mod released;
 pub mod rest;
 pub mod server;
 pub mod traces;

@@ -15,8 +15,7 @@ use hyper::StatusCode;
 use serverv2_config::WebhookSettings;
 use serverv2_machine::limits::{WEBHOOK_TEXT_BYTES_MAX, WEBHOOKS_MAX, WEBHOOKS_REMOVED_MAX};
 use serverv2_machine::{
-    BACKEND_LEVEL, ChangeWebhooks, Digest, RemoveWebhooks, WebhookChange, WebhookEvent,
-    WebhooksView,
+    ChangeWebhooks, Digest, RemoveWebhooks, WebhookChange, WebhookEvent, WebhooksView,
 };
 use serverv2_raft::{Cluster, log_limited, next_poll};
 use tokio::task::JoinSet;
@@ -160,11 +159,7 @@ impl Sender {
         }
         let events =
             self.given_up[..batch].iter().map(|(_, number, reason)| (*number, reason.clone()));
-        let command = match cluster.read(|machine, _| machine.level()).value >= BACKEND_LEVEL {
-            true => ChangeWebhooks { change: WebhookChange::GiveUp(events.collect()) }.into(),
-            false => RemoveWebhooks { events: events.map(|(number, _)| (number, false)).collect() }
-                .into(),
-        };
+        let command = ChangeWebhooks { change: WebhookChange::GiveUp(events.collect()) }.into();
         if cluster.submit(cluster.next_request(), command, None).await.is_ok() {
             for (stream, ..) in self.given_up.drain(..batch) {
                 self.schedule.advance(stream, false, Instant::now());
@@ -235,8 +230,7 @@ impl Context {
 
     async fn send(&self, receiver: &Receiver, event: Event) -> Result<(), Failure> {
         let sent = receiver.send(event).await;
-        let can_record = self.cluster.read(|machine, _| machine.level() >= BACKEND_LEVEL).value;
-        if can_record && sent.as_ref().is_err_and(|it| it.status == Some(StatusCode::GONE)) {
+        if sent.as_ref().is_err_and(|it| it.status == Some(StatusCode::GONE)) {
             let change = WebhookChange::Gone(Some(receiver.digest()));
             // After a failure, the next attempt gets the same response.
             let _ = self.cluster.propose(ChangeWebhooks { change }, None).await;

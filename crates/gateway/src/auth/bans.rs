@@ -11,9 +11,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::limits::BAN_TEXT_BYTES_MAX;
-use serverv2_machine::{
-    Ban, BanTarget, BansView, LiftBan, Network, PlayerId, PutBan, Rejection, WallTime,
-};
+use serverv2_machine::{Ban, BanTarget, BansView, LiftBan, Network, PlayerId, PutBan, WallTime};
 use serverv2_raft::{Cluster, ProposeError};
 use serverv2_stores::accounts::Accounts;
 use utoipa::ToSchema;
@@ -94,11 +92,6 @@ impl BanError {
             Self::Proposal(ProposeError::Rejected(rejection)) => rejection.code(),
             Self::Proposal(_) => "CLUSTER_UNAVAILABLE",
         }
-    }
-
-    /// Whether the ban was rejected because the cluster's feature level is too low.
-    pub fn needs_feature_level(&self) -> bool {
-        matches!(self, Self::Proposal(ProposeError::Rejected(Rejection::UnsupportedByNode)))
     }
 }
 

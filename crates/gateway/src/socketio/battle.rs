@@ -24,8 +24,8 @@ use serverv2_battle::host::BattleHost;
 use serverv2_battle::replica::{AfterReady, Choice, InputResult, Replica};
 use serverv2_machine::limits::ANIMATION_TEXT_MAX;
 use serverv2_machine::{
-    AppendInput, Command, Input, Machine, Numbered, PlayerId, Rejection, Reply, RoomId, Seat,
-    WallTime,
+    AppendInput, Command, Input, Machine, Numbered, PlayerId, Rejection, Reply, RoomId,
+    SERVED_LEVEL_MIN, Seat, WallTime,
 };
 use serverv2_raft::log_limited;
 
@@ -35,9 +35,6 @@ use super::spectators::Subscribe;
 use super::{EventRequest, Gateway, OnOutcome};
 use crate::sockets::socket::{LocalSocket, NO_ANIMATION, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
-
-/// Number of times that a choice is run while the opponent's steps keep outdating its result.
-const ATTEMPTS_MAX: usize = 8;
 
 /// Payload of `startAnimation`.
 #[derive(Debug, Deserialize)]
@@ -112,18 +109,16 @@ impl Gateway {
             return self.reject(req, rejection_with(TOO_LATE)).await;
         };
         let payload = req.payload();
-        let selection = match self.has_scripted_rules(room) {
+        let selection = match self.has_owner(room) {
             true => Selection::scripted(payload),
             false => selection::parse(payload, req.socket.session.player),
         };
         let selection = match selection {
             Ok(selection) => selection,
-            Err(_) if self.has_scripted_rules(room) => {
-                match self.long_value(room, seat, payload).await {
-                    Ok(selection) => selection,
-                    Err(error) => return self.reject(req, error).await,
-                }
-            }
+            Err(_) if self.has_owner(room) => match self.long_value(room, seat, payload).await {
+                Ok(selection) => selection,
+                Err(error) => return self.reject(req, error).await,
+            },
             Err(_) => return req.responder.error("INVALID_SELECTION_DATA"),
         };
         let last_input = self.cluster.read(|machine, _| {
@@ -135,51 +130,23 @@ impl Gateway {
             let input = Input::Select(seat, selection.to_log().into());
             return self.propose_input(req, room, input).await;
         }
-        for _ in 0..ATTEMPTS_MAX {
-            let choice = Choice { seat, selection: selection.clone(), prompt };
-            if self.has_owner(room) {
-                return self.forward_choice(req, room, choice).await;
-            }
-            self.precedence.wait(room, seat).await;
-            let level = self.cluster.read(|machine, _| machine.level()).value;
-            let (session, cluster) = (req.socket.session.clone(), self.cluster.clone());
-
-            let command = self.query_replica(room, worker_deadline(), move |replica| {
-                let replica = replica?;
-                Some(replica.resolve(choice, level).and_then(|input| {
-                    let now = (cluster.log_time(), wall_time());
-                    replica
-                        .command_for(session, input, now)
-                        .map_err(|reason| InputResult::Refused(reason.into()))
-                }))
-            });
-            let command = match req.await_replica(command).await {
-                Err(WorkerBusy) => break,
-                Ok(None) => return self.reject(req, rejection_with(TOO_LATE)).await,
-                Ok(Some(Ok(command))) => command,
-                // The feature level was raised meanwhile, and the replica may have lost its rules.
-                Ok(Some(Err(_))) if self.has_owner(room) => continue,
-                Ok(Some(Err(refusal))) => {
-                    return self
-                        .replay_if_retry(req)
-                        .await
-                        .into_iter()
-                        .for_each(|req| ack_input(req.responder, &refusal));
-                }
-            };
-            match self.commit_unless_stale(command, req, self.ack_with_result(false)).await {
-                Some(outdated) => req = outdated,
-                None => return,
-            }
+        let choice = Choice { seat, selection, prompt };
+        if self.has_owner(room) {
+            return self.forward_choice(req, room, choice).await;
         }
-        self.reject(req, unavailable_error(event)).await;
-    }
-
-    /// Returns whether the battle uses scripted rules, in which case only the rules define the format of a choice.
-    fn has_scripted_rules(&self, room: RoomId) -> bool {
-        let has =
-            |machine: &Machine| machine.room(room).is_some_and(|it| it.setup.pack.is_scripted());
-        self.cluster.read(|machine, _| has(machine)).value
+        let input = self.query_replica(room, worker_deadline(), move |replica| {
+            Some(replica?.resolve(choice, SERVED_LEVEL_MIN))
+        });
+        match req.await_replica(input).await {
+            Ok(Some(Ok(input))) => self.propose_input(req, room, input).await,
+            Ok(Some(Err(refusal))) => {
+                if let Some(req) = self.replay_if_retry(req).await {
+                    ack_input(req.responder, &refusal);
+                }
+            }
+            Ok(None) => self.reject(req, rejection_with(TOO_LATE)).await,
+            Err(WorkerBusy) => self.reject(req, unavailable_error(event)).await,
+        }
     }
 
     pub(super) async fn start_animation(&self, req: EventRequest) {

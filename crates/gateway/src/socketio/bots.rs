@@ -17,9 +17,9 @@ use serverv2_battle::host::{ForwardedChoice, Verdict};
 use serverv2_battle::replica::Choice;
 use serverv2_machine::limits::{NODE_LOSS_GRACE_MIN_MS, TABLE_ABSENCE_MS};
 use serverv2_machine::{
-    AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, FORMS_LEVEL, Input,
-    LeaveQueue, Machine, NodeId, OpenSession, PlayerId, PrivateRoom, PrivateRoomChange,
-    ProtectGuest, Records, RoomId, Seat, SessionKey, SocketId, WallTime, is_protected,
+    AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, Input, LeaveQueue,
+    Machine, NodeId, OpenSession, PlayerId, PrivateRoom, PrivateRoomChange, ProtectGuest, Records,
+    RoomId, Seat, SessionKey, SocketId, WallTime, is_protected,
 };
 use serverv2_raft::{Cluster, next_poll};
 use tokio::sync::{oneshot, watch};
@@ -30,7 +30,6 @@ pub(super) use self::queue::team_like;
 pub use self::strategy::strongest_choice;
 use super::Gateway;
 use super::battle::queries::worker_deadline;
-use super::battle::wall_time;
 
 /// Maximum number of bots in the cluster. Players get no further one.
 pub const BOTS_MAX: u16 = 1_000;
@@ -236,17 +235,12 @@ impl Bot {
         if gateway.has_owner(room) {
             return self.forward_choice(gateway, room, seat).await;
         }
-        let has_forms = gateway.cluster.read(|machine, _| machine.level() >= FORMS_LEVEL).value;
-        let (session, cluster) = (self.session.clone(), gateway.cluster.clone());
-        let command = gateway.query_replica(room, worker_deadline(), move |replica| {
-            let replica = replica?;
-            let input =
-                Input::Select(seat, strategy::choose(replica, seat, has_forms)?.to_log().into());
-            Some(replica.command_for(session, input, (cluster.log_time(), wall_time())))
-        });
+        let selection =
+            gateway.query_replica(room, worker_deadline(), move |it| strategy::choose(it?, seat));
         // Without a valid choice, the bot lets its time run out.
-        let Some(command) = command.await.ok()? else { return Some(()) };
-        propose(&gateway.cluster, command.ok()?).await
+        let Some(selection) = selection.await.ok()? else { return Some(()) };
+        let input = Input::Select(seat, selection.to_log().into());
+        propose(&gateway.cluster, AppendInput { session: self.session.clone(), room, input }).await
     }
 
     async fn forward_choice(&self, gateway: &Gateway, room: RoomId, seat: Seat) -> Option<()> {
@@ -254,7 +248,7 @@ impl Bot {
             let replica = replica?;
             Some(Choice {
                 seat,
-                selection: strategy::choose(replica, seat, true)?,
+                selection: strategy::choose(replica, seat)?,
                 prompt: Some(replica.prompt(seat).into()),
             })
         });
@@ -305,8 +299,7 @@ impl Gateway {
             self.accounts.create_guest(CreatePlayer { player, name }, None).await.ok()?;
         }
         if !self.cluster.read(|_, records| is_protected(records, player)).value {
-            // A cluster below the feature level for that has bots all the same.
-            propose(&self.cluster, ProtectGuest { player }).await;
+            propose(&self.cluster, ProtectGuest { player }).await?;
         }
         Some(())
     }

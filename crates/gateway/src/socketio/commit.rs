@@ -1,8 +1,7 @@
 //! Proposes the command for a client's event, and acks the event once, however often it is retried.
 
-use serverv2_machine::{Command, Rejection, Reply, ScopedKey};
+use serverv2_machine::{Command, Reply, ScopedKey};
 use serverv2_raft::{ProposeError, log_limited};
-use tokio::sync::oneshot;
 use tracing::debug;
 
 use super::dispatcher::ProposalFailure;
@@ -40,19 +39,7 @@ impl Gateway {
 
     /// Proposes a command and waits until the dispatcher has sent its ack.
     pub(super) async fn commit(&self, command: Command, req: EventRequest, on_outcome: OnOutcome) {
-        if let Some(req) = self.commit_unless_stale(command, req, on_outcome).await {
-            req.responder.error(Rejection::StaleInput.code());
-        }
-    }
-
-    /// Like `commit`, but returns the request without an ack if another input has outdated the command.
-    pub(super) async fn commit_unless_stale(
-        &self,
-        command: Command,
-        req: EventRequest,
-        on_outcome: OnOutcome,
-    ) -> Option<EventRequest> {
-        let EventRequest { socket, payload, raw, key, prompt, deadline, responder, acked } = req;
+        let EventRequest { socket, key, deadline, responder, acked, .. } = req;
         let request = self.cluster.next_request();
         debug!(
             request.id = %request,
@@ -63,34 +50,11 @@ impl Gateway {
         );
         let span = responder.span().start_proposal(request);
         let hold = self.cluster.hold(request);
-        let (hand_back, handed_back) = oneshot::channel();
-        let on_committed = move |outcome| match outcome {
-            Err(ProposalFailure::Rejected(rejection)) if rejection.is_stale() => {
-                _ = hand_back.send(responder);
-            }
-            outcome => on_outcome(responder, outcome),
-        };
+        let on_committed = move |outcome| on_outcome(responder, outcome);
         self.acks.register(request, hold, Box::new(on_committed));
-        let result =
-            self.cluster.submit_with_deadline(deadline, request, command, key.clone()).await;
+        let result = self.cluster.submit_with_deadline(deadline, request, command, key).await;
         span.end(&result);
         match result {
-            Ok(committed) if committed.outcome.as_ref().is_err_and(Rejection::is_stale) => {
-                // Once the dispatcher has come this far, the replica has got the other input.
-                let responder = tokio::time::timeout(ACK_TIMEOUT, handed_back).await;
-                self.acks.take(request);
-                let responder = responder.ok()?.ok()?;
-                return Some(EventRequest {
-                    socket,
-                    payload,
-                    raw,
-                    key,
-                    prompt,
-                    deadline,
-                    responder,
-                    acked,
-                });
-            }
             Ok(committed) => {
                 if tokio::time::timeout(ACK_TIMEOUT, acked).await.is_err() {
                     // The feed skipped the entry (a gap), so ack with the stored outcome, which is identical.
@@ -106,7 +70,6 @@ impl Gateway {
                 }
             }
         }
-        None
     }
 
     /// Proposes a command and waits until this node has delivered its effects.

@@ -305,7 +305,7 @@ impl Gateway {
     }
 
     /// Hands the session to this node's newest remaining socket before closing it. The state machine normally does that
-    /// itself, but it does not track older sockets if there are many or if they connected below feature level 3.
+    /// itself, but it does not track older sockets if there are many.
     async fn hand_over_session(&self, socket: &LocalSocket, account: &Player) {
         let is_last = self.cluster.read(|machine, _| {
             let session = machine.session(&socket.session);

@@ -23,8 +23,8 @@ use serverv2_battle::host::{
 };
 use serverv2_machine::{
     AppliedEntry, Digest, Effect, ErasuresView, Input, LeaveReason, NodeId, Outcome, PerSeat,
-    PlayerId, PrivateRoomChanged, Rejection, Reply, RequestId, RoomId, Seat, Seats, SessionKey,
-    SocketId, TokenId,
+    PlayerId, PrivateRoomChanged, Reply, RequestId, RoomId, Seat, Seats, SessionKey, SocketId,
+    TokenId,
 };
 use serverv2_raft::{Cluster, EffectFeed, FeedItem};
 use serverv2_stores::accounts::Accounts;
@@ -40,7 +40,6 @@ use self::private_rooms::{DeliveredRooms, MemberRole};
 use self::subscriptions::Attachment;
 use super::spectators::Spectators;
 use crate::auth::bans;
-use crate::released::Precedence;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::extended::SessionClosing;
 use crate::sockets::sessions::LocalSessions;
@@ -85,7 +84,6 @@ pub(crate) struct Dispatcher {
     pub(crate) sessions: Arc<LocalSessions>,
     pub(crate) host: Arc<BattleHost>,
     pub(crate) acks: Arc<Acks>,
-    pub(crate) precedence: Arc<Precedence>,
     pub(crate) counters: Arc<SocketCounters>,
     pub(crate) accounts: Arc<dyn Accounts>,
     pub(crate) reports: Arc<LocalReports>,
@@ -147,9 +145,6 @@ impl Dispatcher {
         for applied in entry.applied.iter() {
             if let (Some(marks), Ok(Reply::Issued(issued))) = (&self.marks, &applied.outcome) {
                 marks.mark_logins(issued.player.id);
-            }
-            if let Err(Rejection::StepOutdated(room, seat)) = applied.outcome {
-                self.precedence.grant(room, seat);
             }
             if let Some(on_committed) = self.acks.take(applied.request) {
                 on_committed(applied.outcome.clone().map_err(ProposalFailure::Rejected));
@@ -232,9 +227,6 @@ impl Dispatcher {
                     self.returned(*room, false);
                 }
                 self.host.input(*room, input.clone(), cause);
-                if let (Input::Select(seat, _), Some(_)) = (&input.input, input.result()) {
-                    self.precedence.release(*room, *seat);
-                }
             }
             Effect::DigestReported { room, by, number, digest, rebuilt } => {
                 let (by, number, digest, rebuilt) = (*by, *number, *digest, *rebuilt);

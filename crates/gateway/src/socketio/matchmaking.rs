@@ -22,7 +22,6 @@ use super::arguments::whole_team;
 use super::dispatcher::ProposalFailure;
 use super::terms::ResolvedTerms;
 use super::{EventRequest, Gateway, OnOutcome, rematches};
-use crate::released;
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
 
@@ -87,13 +86,8 @@ impl Gateway {
         }
         self.abandon_inherited_battle(socket, req.deadline).await;
         let sender = (socket.session.clone(), socket.id.clone());
-        let command = match rematch {
-            None => self.join_command(sender, &terms, team).await,
-            Some(Rematch { of, .. }) => {
-                let join = self.join_checked(sender, &terms, team).await;
-                JoinChecked { rematch_of: Added(Some(of)), ..join }.into()
-            }
-        };
+        let join = self.join_checked(sender, &terms, team).await;
+        let command = JoinChecked { rematch_of: Added(rematch.map(|it| it.of)), ..join }.into();
         let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
             Ok(_) => responder.success(Status::QUEUED),
             Err(failure) => ack_failure(responder, &failure),
@@ -102,15 +96,6 @@ impl Gateway {
     }
 
     /// Builds the command that queues a team, which was admitted for these terms.
-    pub(super) async fn join_command(
-        &self,
-        sender: (SessionKey, SocketId),
-        terms: &ResolvedTerms<'_>,
-        team: Arc<str>,
-    ) -> Command {
-        released::join(&self.cluster, self.join_checked(sender, terms, team).await)
-    }
-
     pub(super) async fn join_checked(
         &self,
         (session, socket): (SessionKey, SocketId),

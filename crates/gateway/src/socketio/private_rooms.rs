@@ -17,9 +17,9 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_machine::{
-    ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom, OpenPersistentRoom,
-    OpenPrivateRoom, PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomConfig,
-    PrivateRoomRejection, Rejection, Reply, Seat, SessionKey, TABLES_LEVEL,
+    Added, ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom,
+    OpenPersistentRoom, OpenPrivateRoom, PlayerId, PrivateRoom, PrivateRoomChange,
+    PrivateRoomConfig, PrivateRoomRejection, Rejection, Reply, Seat, SessionKey,
 };
 use serverv2_raft::ProposeError;
 use tokio::time::timeout;
@@ -36,7 +36,6 @@ use serverv2_stores::credentials::passwords;
 
 use super::{ACK_TIMEOUT, EventRequest, Gateway};
 
-use crate::released;
 use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo, SessionInfo, battle_mode};
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
@@ -115,7 +114,7 @@ impl Gateway {
                     return Ok(open.into());
                 }
                 let persistent = OpenPersistentRoom { open, wait_ms: self.settings.host_wait_ms };
-                return Ok(released::open_room(&self.cluster, persistent));
+                return Ok(persistent.into());
             }
             Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator => {
                 return self.join_private_room(event, socket, payload).await;
@@ -155,7 +154,7 @@ impl Gateway {
                 let rule_set = self.rule_set_resolver().await(Some(id));
                 let is_among_peers = self.current_room_of(event, &session)?.config.is_among_peers;
                 let terms = self.room_terms(socket, (&rule_set, is_among_peers), None).await?;
-                PrivateRoomChange::SetRules { rule_set, terms }
+                PrivateRoomChange::SetRules { rule_set, terms: Added(terms) }
             }
             Event::UpdatePrivateRoomConfig => {
                 let private_room = self.current_room_of(event, &session)?;
@@ -200,15 +199,14 @@ impl Gateway {
         if config.is_among_peers && req.socket.alias.is_some() {
             return Err(errors::no_peers());
         }
-        *config.auto_start &= (before.is_some() || req.socket.is_extended)
-            && !config.is_among_peers
-            && self.cluster.read(|machine, _| machine.level() >= TABLES_LEVEL).value;
+        *config.auto_start &=
+            (before.is_some() || req.socket.is_extended) && !config.is_among_peers;
         let kept = before
             .filter(|it| it.rule_set == config.rule_set)
             .and_then(|it| it.terms.options.as_deref());
         let options = options.or_else(|| serde_json::from_str(kept?).ok());
         let rules = (&config.rule_set, config.is_among_peers);
-        config.terms = self.room_terms(&req.socket, rules, options.as_ref()).await?;
+        *config.terms = self.room_terms(&req.socket, rules, options.as_ref()).await?;
         let has_new_terms = before.is_some_and(|it| it.terms != config.terms);
         Ok((config, has_rule_set || has_new_terms))
     }
@@ -378,7 +376,7 @@ impl Gateway {
             _ if is_blocked => req.responder.reject(errors::too_many_guesses()),
             _ => {
                 self.guesses.record_miss(address, session.player, &code);
-                // A former member is unknown if the room closed long ago, or below feature level 8.
+                // A former member is unknown if the room closed long ago.
                 if req.socket.client_chose_id
                     && req.socket.is_resumed()
                     && self.current_room_of(event, session).is_err()

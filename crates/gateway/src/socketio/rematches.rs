@@ -3,7 +3,7 @@
 
 use serde::Deserialize as _;
 use serverv2_base::events::Event;
-use serverv2_machine::{DeclineRematch, REMATCH_LEVEL, Rejection, Rematch, RoomId};
+use serverv2_machine::{DeclineRematch, Rejection, Rematch, RoomId};
 
 use super::arguments::REMATCH_OF;
 use super::{EventRequest, Gateway, OnOutcome};
@@ -35,9 +35,6 @@ impl Gateway {
         let Ok(of) = RoomId::deserialize(&req.payload()["roomId"]) else {
             return req.responder.error("INVALID_PAYLOAD");
         };
-        if self.cluster.read(|machine, _| machine.level()).value < REMATCH_LEVEL {
-            return req.responder.success(DECLINED);
-        }
         let command = DeclineRematch { player: req.socket.session.player, of };
         let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
             Ok(_) => responder.success(DECLINED),

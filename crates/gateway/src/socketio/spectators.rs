@@ -18,7 +18,7 @@ use serverv2_battle::host::EndedBattle;
 use serverv2_battle::host::{BattleSubscriber as _, Closing, is_queued_or_in_battle};
 use serverv2_machine::limits::ABSENCE_MIN_MS;
 use serverv2_machine::{
-    Machine, PRESENCE_LEVEL, PrivateRoomResult, PrivateRoomStage, RoomId, SessionKey, Spectate,
+    Machine, PrivateRoomResult, PrivateRoomStage, RoomId, SessionKey, Spectate,
 };
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
@@ -297,9 +297,7 @@ impl Gateway {
     /// the outcome is unknown.
     async fn record_spectating(&self, req: &EventRequest, room: Option<RoomId>) -> bool {
         let session = req.socket.session.clone();
-        let is_change = self.cluster.read(|machine, _| {
-            machine.level() >= PRESENCE_LEVEL && machine.last_spectated_by(&session) != room
-        });
+        let is_change = self.cluster.read(|machine, _| machine.last_spectated_by(&session) != room);
         if !is_change.value || !req.socket.client_chose_id {
             return true;
         }

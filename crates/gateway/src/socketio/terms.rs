@@ -8,12 +8,10 @@ use serde_json::{Map, Value as Json};
 use serverv2_base::system::random;
 use serverv2_battle::admission::{self, SubmittedTeam, TeamPurpose};
 use serverv2_battle::engine::{BattleEngine, TeamRejection};
-use serverv2_battle::replica::NEEDS_UPGRADE;
 use serverv2_battle::rulesets::RuleSet;
 use serverv2_machine::limits::OPTIONS_BYTES_MAX;
 use serverv2_machine::{
-    CORRESPONDENCE_LEVEL, Clocks, Grace, PackRef, PacksView, Rematch, RoomRules, RuleSetChoice,
-    SeatRange, TABLES_LEVEL, Terms,
+    Clocks, Grace, PackRef, PacksView, Rematch, RoomRules, RuleSetChoice, SeatRange, Terms,
 };
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -30,8 +28,6 @@ const PACK_UPLOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct ActivePack {
     pub pack: PackRef,
     pub(super) engine: Arc<dyn BattleEngine>,
-    /// The feature level at that moment.
-    level: u32,
     settings: ClockSettings,
 }
 
@@ -137,9 +133,6 @@ impl ResolvedTerms<'_> {
     /// Returns what a private room stores of the terms, and what else its start needs.
     pub(super) fn for_room(&self) -> (Terms, RoomRules) {
         let mut terms = Terms::new(self.seats(), self.options.clone());
-        if self.active.level < TABLES_LEVEL {
-            return (terms, RoomRules::default());
-        }
         let queue = self.rule_set.queue();
         // A co-operative game has no side to choose.
         if queue.seating.sides.0.len() > 1 {
@@ -156,11 +149,8 @@ impl ResolvedTerms<'_> {
 
     /// Returns the reason why no battle can have these terms, if there is one.
     fn obstacle(&self) -> Option<&'static str> {
-        let (ActivePack { pack, engine, level, .. }, rule_set) = (self.active, &self.rule_set);
-        if *level < engine.level() || rule_set.needs_newer_clocks() && *level < CORRESPONDENCE_LEVEL
-        {
-            Some(NEEDS_UPGRADE)
-        } else if pack.is_scripted() {
+        let rule_set = &self.rule_set;
+        if self.active.pack.is_scripted() {
             None
         } else if rule_set.clocks().is_correspondence() {
             // The cluster does not store a data pack, so it could not keep one for months.
@@ -208,8 +198,7 @@ impl Gateway {
             let (engines, pack) = (self.engines.clone(), pack.clone());
             spawn_blocking(move || engines.get(&pack)).await.ok()?
         };
-        let level = self.cluster.read(|machine, _| machine.level()).value;
-        Some(ActivePack { pack, engine: engine?, level, settings: self.settings.clocks })
+        Some(ActivePack { pack, engine: engine?, settings: self.settings.clocks })
     }
 
     /// Waits briefly until a new cluster's rules are in its Raft log.

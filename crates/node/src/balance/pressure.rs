@@ -8,7 +8,7 @@ use std::time::Duration;
 use serverv2_base::system::cpu;
 use serverv2_battle::host::{Activity, BattleHost};
 use serverv2_gateway::health::Health;
-use serverv2_machine::{Command, LimitBattles, NodeId, OWNER_LEVEL, PackRef};
+use serverv2_machine::{Command, LimitBattles, NodeId, PackRef};
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
@@ -102,12 +102,10 @@ impl Pressure {
             let Some((balance, host)) = balance.upgrade().zip(host.upgrade()) else { return };
             self.sample(&host.take_activity());
             balance.local.update(100.0 * self.load.ratio);
-            if self.cluster.read(|machine, _| machine.level() >= OWNER_LEVEL).value {
-                self.limit_battles(host.stalls());
-                if self.is_enabled {
-                    self.pace_entries(&balance);
-                    self.hand_over(&balance);
-                }
+            self.limit_battles(host.stalls());
+            if self.is_enabled {
+                self.pace_entries(&balance);
+                self.hand_over(&balance);
             }
         }
     }

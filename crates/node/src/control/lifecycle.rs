@@ -21,7 +21,6 @@ use serverv2_stores::credentials::generated_secret;
 use super::space;
 use crate::operator::{Operator, OperatorError};
 use crate::packs::{self, UploadProgress};
-use crate::released;
 use crate::rest::App;
 
 /// Time for which an activation waits for the database.
@@ -140,8 +139,6 @@ pub(super) async fn activate(
 ) -> Result<Json<ActivePack>, OperatorError> {
     let pack = match find_scripted_rules(&app, &request.pack).await? {
         Some(rules) => {
-            let checked = released::check_rules(&app.cluster, &app.engines, &rules).await;
-            checked.map_err(|text| OperatorError::new("PACK_UNUSABLE", text))?;
             let checked = packs::check_if_new(&app.cluster, &app.engines, &rules, true).await;
             checked.map_err(|text| OperatorError::new("PACK_UNUSABLE", text))?;
             let progress = Arc::new(Mutex::default());

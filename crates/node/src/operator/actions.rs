@@ -171,10 +171,6 @@ pub(super) async fn block(
             let text = format!("{} has blocked {BLOCKS_MAX} players: unblock one first", player.id);
             OperatorError::new(rejection.code(), text)
         }
-        ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode) => {
-            let text = "blocks require a higher feature level: run `serverv2 cluster upgrade`";
-            OperatorError::new(rejection.code(), text)
-        }
         other => OperatorError::proposal(&other),
     })?;
     Ok(state.record_action(by, message))

@@ -160,10 +160,6 @@ fn to_operator_error(error: BanError) -> OperatorError {
         BanError::Proposal(error) if code == "CLUSTER_UNAVAILABLE" => {
             OperatorError::proposal(&error)
         }
-        error if error.needs_feature_level() => OperatorError::new(
-            code,
-            "bans require a higher feature level: run `serverv2 cluster upgrade`",
-        ),
         error => OperatorError::new(code, error.to_string()),
     }
 }

@@ -10,7 +10,7 @@ use axum::routing::post;
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{LogTime, NanoId, OWNER_LEVEL, RevokeToken, TokenId};
+use serverv2_machine::{LogTime, NanoId, RevokeToken, TokenId};
 use serverv2_stores::credentials::{ConsoleToken, Role};
 use sha2::{Digest as _, Sha256};
 
@@ -91,7 +91,7 @@ async fn revoke_tokens(
     let Json(request) =
         request.map_err(|error| OperatorError::new("VALIDATION_ERROR", error.body_text()))?;
     let revoke_group = |id| propose(&app, id, HOURS_MAX * 3_600_000);
-    let mut message = match request {
+    let message = match request {
         RevokedTokens::One(text) => {
             let text = text.rsplit("token=").next().unwrap_or_default().trim();
             let token = app.tokens.console_token(text, 0).map_err(|_| {
@@ -111,8 +111,5 @@ async fn revoke_tokens(
         }
     };
     by.record(&app, &message);
-    if app.cluster.levels().active < OWNER_LEVEL {
-        message += ". Nodes older than 0.6.0 ignore this until they are upgraded";
-    }
     Ok(Json(ActionResult { message }))
 }

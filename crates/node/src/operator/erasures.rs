@@ -8,7 +8,7 @@ use axum::extract::rejection::JsonRejection;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, NodeId, PlayerId, Rejection, RoomId};
+use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, NodeId, PlayerId, RoomId};
 use serverv2_stores::accounts::StoreError;
 
 use super::{
@@ -63,9 +63,6 @@ impl From<ErasePlayerError> for OperatorError {
         let text = error.to_string();
         match error {
             ErasePlayerError::BattleRunning => Self::retryable("BATTLE_RUNS", text),
-            ErasePlayerError::UpgradeIncomplete => {
-                Self::new(Rejection::UnsupportedByNode.code(), text)
-            }
             ErasePlayerError::Store(cause) | ErasePlayerError::Unfinished(cause) => {
                 let mut converted = Self::from(cause);
                 converted.message = text;

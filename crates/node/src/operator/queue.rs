@@ -25,10 +25,10 @@ pub struct QueueTicketRow {
     pub player_id: String,
     pub player_name: String,
     pub(crate) session_id: String,
-    /// Rule set of the ticket's queue. Absent below feature level 5.
+    /// Rule set of the ticket's queue.
     pub rule_set_id: Option<String>,
     /// The player's rating in that rule set.
-    pub(crate) rating: Option<u32>,
+    pub(crate) rating: u32,
     /// The node that holds the player's connection.
     pub node: Option<u64>,
     pub waited_ms: u64,
@@ -63,13 +63,13 @@ fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
     let read = app.cluster.read(|machine, records| {
         let ticket = machine.ticket(session)?;
         let Waiting { session_id, rule_set_id, rating, why, .. } =
-            Waiting::explain(machine, records, &ticket, now);
+            Waiting::explain(machine, records, &ticket, now)?;
         let state = if ticket.suspended { "suspended" } else { "waiting" };
         let row = QueueTicketRow {
             player_id: session.player.to_string(),
             player_name: String::new(),
             session_id,
-            rule_set_id,
+            rule_set_id: Some(rule_set_id),
             rating,
             node: machine.session(session).map(|open| open.node.0),
             waited_ms: wall.0.saturating_sub(ticket.wall.0),

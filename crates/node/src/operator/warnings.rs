@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::health::CheckResult;
-use serverv2_machine::{NodeId, OWNER_LEVEL};
+use serverv2_machine::NodeId;
 use serverv2_raft::MembersView;
 
 use crate::rest::App;
@@ -31,19 +31,15 @@ pub(crate) fn node_warnings(app: &App, view: &MembersView) -> Vec<NodeWarning> {
     for node in view.members.iter().map(|member| member.node) {
         let Some(result) = app.checks.result(NodeId(node)) else { continue };
         warnings.extend(settings(node, &result));
-        warnings.extend(disk(node, &result, app.cluster.read(|it, _| it.level()).value));
+        warnings.extend(disk(node, &result));
     }
     warnings.sort_by_key(|warning| !warning.is_urgent);
     warnings
 }
 
-fn disk(node: u64, result: &CheckResult, level: u32) -> Option<NodeWarning> {
+fn disk(node: u64, result: &CheckResult) -> Option<NodeWarning> {
     let disk = result.disk.filter(|disk| disk.is_filling_up())?;
     let (free, needed) = (disk.free_bytes >> 20, disk.needed_bytes().div_ceil(1 << 20));
-    let refused = match level >= OWNER_LEVEL {
-        true => "new battles, accounts and uploads",
-        false => "new accounts and uploads, but new battles only after `serverv2 cluster upgrade`",
-    };
     let effect = if disk.is_low {
         format!("Until it has {needed} MiB, the cluster refuses")
     } else {
@@ -54,7 +50,7 @@ fn disk(node: u64, result: &CheckResult, level: u32) -> Option<NodeWarning> {
         state: "short of disk space".to_owned(),
         is_urgent: disk.is_low,
         details: format!(
-            "It has {free} MiB free. {effect} {refused}. Running battles continue, but a node exits when its disk is full."
+            "It has {free} MiB free. {effect} new battles, accounts and uploads. Running battles continue, but a node exits when its disk is full."
         ),
         steps: vec![
             "Enlarge the disk of its data directory, or remove other files from that disk. No restart is needed. Do not \

@@ -6,10 +6,7 @@ use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_machine::{
-    ChangeWebhooks, OutboxEntry, Rejection, Swept, WebhookChange, WebhooksView,
-};
-use serverv2_raft::ProposeError;
+use serverv2_machine::{ChangeWebhooks, OutboxEntry, Swept, WebhookChange, WebhooksView};
 
 use super::players::resolve::catch_up;
 use super::{
@@ -114,14 +111,8 @@ async fn status(
 }
 
 async fn propose(app: &App, change: WebhookChange) -> Result<Swept, OperatorError> {
-    match app.cluster.propose(ChangeWebhooks { change }, None).await {
-        Ok(committed) => Ok(committed.reply),
-        Err(ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode)) => {
-            let text = "failed events need a higher feature level: run `serverv2 cluster upgrade`";
-            Err(OperatorError::new(rejection.code(), text))
-        }
-        Err(error) => Err(OperatorError::proposal(&error)),
-    }
+    let changed = app.cluster.propose(ChangeWebhooks { change }, None).await;
+    Ok(changed.map_err(|error| OperatorError::proposal(&error))?.reply)
 }
 
 /// Applies a change to all failed events in a range, and returns their number.

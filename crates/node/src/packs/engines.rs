@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serverv2_machine::{ENGINES_LEVEL, PackRef, SetEngines};
+use serverv2_machine::{PackRef, SetEngines};
 use serverv2_raft::{Cluster, next_poll};
 use serverv2_rules::nodejs::{self, Nodejs};
 use tracing::{info, warn};
@@ -41,7 +41,7 @@ fn change(cluster: &Cluster, usable: &[Nodejs]) -> Option<SetEngines> {
         let own = machine.nodes().find(|it| it.id == cluster.node() && it.live)?;
         let announced = own.packs.iter().filter(|it| it.nodejs_version().is_some());
         let differs = announced.collect::<BTreeSet<_>>() != engines.iter().collect();
-        (machine.level() >= ENGINES_LEVEL && differs).then_some(())
+        differs.then_some(())
     });
     is_outdated.value.map(|()| SetEngines { engines })
 }

@@ -4,7 +4,7 @@
 //! proposed in *rounds*, each of which takes one round trip.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::io::{self, Read as _, Seek as _, SeekFrom, Write};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,13 +15,11 @@ use serverv2_battle::scripted::assets::AssetFiles;
 use serverv2_battle::scripted::pack::{LocalPack, stored};
 use serverv2_machine::limits::{PACK_PART_BYTES_MAX, REPORT_BYTES_MAX, STORED_ASSETS_BYTES_MAX};
 use serverv2_machine::{
-    Asset, AssetChunk, AssetList, AssetsView, Blob, Command, EvictPack, PACKS_LEVEL, PackRef,
-    PacksView, Rejection, SHARED_ASSETS_LEVEL, StartUpload, StoreAssets, StorePack, StoreRules,
-    UploadedAssets,
+    Asset, AssetChunk, AssetList, AssetsView, Blob, Command, EvictPack, PackRef, PacksView,
+    Rejection, StartUpload, StoreAssets, StorePack, StoreRules, UploadedAssets,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tempfile::SpooledTempFile;
-use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
@@ -154,29 +152,13 @@ impl Upload<'_> {
 
     /// Encodes the rules, announces the assets, and finds out what the cluster lacks.
     async fn prepare(&self) -> Result<Remaining, StorePackError> {
-        let read = self.cluster.read(|machine, _| (machine.level(), machine.pack_bytes_max()));
-        let (level, bytes_max) = read.value;
-        // A new cluster is about to raise its level, which decides how assets are stored.
-        if level < PACKS_LEVEL {
-            return Err(ProposeError::from(Rejection::UnsupportedByNode).into());
-        }
-        let LocalPack { bundle, assets } = self.local.clone();
-        let (files, embedded) = if level >= SHARED_ASSETS_LEVEL {
-            (assets, Arc::default())
-        } else {
-            (Arc::default(), assets)
-        };
-        let file = tempfile::spooled_tempfile_in(IN_MEMORY_BYTES_MAX, self.data_dir);
-        let (size, mut sizes) = watch::channel(0);
+        let bytes_max = self.cluster.read(|machine, _| machine.pack_bytes_max()).value;
+        let LocalPack { bundle, assets: files } = self.local.clone();
+        let mut file = tempfile::spooled_tempfile_in(IN_MEMORY_BYTES_MAX, self.data_dir);
         let encoding = spawn_blocking(move || {
-            let mut rules = WatchedFile { file, size };
-            stored::encode(&bundle, &embedded, &mut rules)?;
-            rules.file.stream_position().map(|bytes| (rules.file, bytes))
+            stored::encode(&bundle, &AssetFiles::default(), &mut file)?;
+            file.stream_position().map(|bytes| (file, bytes))
         });
-        // Compressing embedded assets takes long on a slow host, and counts as progress.
-        while sizes.changed().await.is_ok() {
-            (self.report)(UploadProgress { done: 0, total: *sizes.borrow() });
-        }
         let rules = encoding.await.map_err(io::Error::from)??;
         if rules.1 > bytes_max as u64 {
             return Err(StorePackError::TooLarge(rules.1, bytes_max));
@@ -227,24 +209,6 @@ impl Upload<'_> {
 
     fn is_complete(&self) -> bool {
         self.cluster.read(|_, records| PacksView::new(records).is_complete(self.pack)).value
-    }
-}
-
-/// A file that publishes its size while it is written.
-struct WatchedFile {
-    file: SpooledTempFile,
-    size: watch::Sender<u64>,
-}
-
-impl Write for WatchedFile {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.file.write(bytes)?;
-        self.size.send_modify(|size| *size += written as u64);
-        Ok(written)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
     }
 }
 

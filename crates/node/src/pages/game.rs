@@ -14,7 +14,7 @@ use serverv2_battle::arcadia::team::SKILLS_MAX;
 use serverv2_battle::engine::TeamFormat;
 use serverv2_battle::rulesets::RuleSet;
 use serverv2_battle::{BattleEngine, Pack};
-use serverv2_machine::{PackRef, REMATCH_LEVEL, ReportId, RoomId, RoomView};
+use serverv2_machine::{PackRef, ReportId, RoomId, RoomView};
 use tokio::sync::Semaphore;
 
 use super::download;
@@ -85,8 +85,7 @@ pub(super) async fn describe(
     game["ruleSets"] = Value::Array(rule_sets.collect());
     game["hasBots"] = engine.has_bots().into();
     game["hasGuests"] = (app.settings.auth.guests != serverv2_config::GuestAuth::Off).into();
-    game["hasRematches"] =
-        app.cluster.read(|machine, _| machine.level() >= REMATCH_LEVEL).value.into();
+    game["hasRematches"] = true.into();
     game["digest"] = digest.into();
     game["battles"] = Value::Array(battles);
     let headers = [(CONTENT_TYPE, "application/json")];

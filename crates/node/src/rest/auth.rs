@@ -15,8 +15,8 @@ use serverv2_config::GuestAuth;
 use serverv2_gateway::net::client;
 use serverv2_machine::limits::ADDRESS_LEN_MAX;
 use serverv2_machine::{
-    ClaimGuest, CreatePlayer, KeyScope, NanoId, PROTECTION_LEVEL, Player, PlayerId, ProtectGuest,
-    Rejection, RenamePlayer, has_secret_id, is_open_guest,
+    ClaimGuest, CreatePlayer, KeyScope, NanoId, Player, PlayerId, ProtectGuest, Rejection,
+    RenamePlayer, has_secret_id, is_open_guest,
 };
 use serverv2_raft::{ProposeError, log_limited};
 use serverv2_stores::accounts::open_guests;
@@ -123,15 +123,13 @@ pub(super) async fn create_guest(
         FieldValue::Other(_, is_truthy) => *is_truthy,
         FieldValue::Absent => false,
     };
-    let level = secret_ids::settled_level(&app).await;
-    let protects = wants_token && level >= PROTECTION_LEVEL;
-    let has_tokens = protects || mode.needs_tokens();
+    let has_tokens = wants_token || mode.needs_tokens();
     let has_secret = !has_tokens && secret_ids::are_issued(&app);
     if mode == GuestAuth::Unset && !has_tokens && !has_secret {
         // The guest would be open, and so could not connect.
         return Err(secret_ids::not_upgraded());
     }
-    if !protects && !has_secret {
+    if !wants_token && !has_secret {
         let allowed = open_guests::allow(&app.cluster).await;
         allowed.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
     }
@@ -151,7 +149,7 @@ pub(super) async fn create_guest(
         (created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?, None)
     };
     // Nobody knows the ID yet, so the guest cannot have been used without a token.
-    if protects {
+    if wants_token {
         let protected = app.cluster.propose(ProtectGuest { player: player.id }, None).await;
         protected.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
     }
@@ -197,7 +195,6 @@ struct ClaimForm {
              or their network is banned."
         ),
         (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
-        (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`CLAIM_GUEST_ERROR`: no tokens were issued. `CHECK_PLAYER_ERROR`: the player could not be looked up."
@@ -242,9 +239,6 @@ pub(super) async fn claim_guest(
     let claim = ClaimGuest { player, lifetimes: app.settings.auth.lifetimes() };
     let issued = app.cluster.propose(claim, key).await.map_err(|error| match error {
         ProposeError::Rejected(Rejection::TokenRequired) => guard::token_required(),
-        ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode) => {
-            ApiError::new(StatusCode::CONFLICT, secret_ids::NOT_UPGRADED, rejection.code())
-        }
         other => ApiError::from_proposal(other, CLAIM_FAILED),
     })?;
     let issued = issued.reply;

@@ -140,7 +140,7 @@ struct BanResult {
         (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 409, body = ErrorBody<'static>,
-            description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete. `BANS_FULL`: the limit of one million bans \
+            description = "`BANS_FULL`: the limit of one million bans \
              has been reached."
         ),
         (
@@ -205,7 +205,6 @@ struct LiftBanResult {
         (status = 400, description = "`VALIDATION_ERROR`: the query is invalid, or specifies neither a player nor a network.", body = ErrorBody<'static>),
         (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 404, description = "`PLAYER_NOT_FOUND`: the player ID is not valid.", body = ErrorBody<'static>),
-        (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`BAN_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: the caller could not be looked up."
@@ -241,9 +240,6 @@ fn to_api_error(error: BanError) -> ApiError {
     match error {
         BanError::TooWide(_) => ApiError::new(StatusCode::BAD_REQUEST, "网段范围过大", code),
         BanError::TooLong => ApiError::new(StatusCode::BAD_REQUEST, "封禁原因过长", code),
-        error if error.needs_feature_level() => {
-            ApiError::new(StatusCode::CONFLICT, "集群升级尚未完成，暂时无法封禁", code)
-        }
         _ if code == "BANS_FULL" => ApiError::new(StatusCode::CONFLICT, "封禁列表已满", code),
         BanError::Proposal(error) => ApiError::from_proposal(&error, FAILED),
     }

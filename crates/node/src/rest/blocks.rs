@@ -119,8 +119,7 @@ struct BlockChangeResponse {
         ),
         (
             status = 409, body = ErrorBody<'static>,
-            description = "`BLOCKS_FULL`: the player has already blocked 100 players; unblock one first. `NOT_EVERYWHERE`: the \
-             cluster's upgrade is not complete."
+            description = "`BLOCKS_FULL`: the player has already blocked 100 players; unblock one first."
         ),
         (
             status = 500, body = ErrorBody<'static>,
@@ -167,10 +166,6 @@ async fn block(
              valid player ID."
         ),
         (
-            status = 409, body = ErrorBody<'static>,
-            description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete."
-        ),
-        (
             status = 500, body = ErrorBody<'static>,
             description = "`BLOCK_PLAYER_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
@@ -215,11 +210,6 @@ async fn set_blocked(
             let text = format!("最多只能屏蔽{BLOCKS_MAX}名玩家");
             ApiError::new(StatusCode::CONFLICT, text, rejection.code())
         }
-        ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode) => ApiError::new(
-            StatusCode::CONFLICT,
-            "集群升级尚未完成，暂时无法屏蔽玩家",
-            rejection.code(),
-        ),
         other => ApiError::from_proposal(&other, FAILED),
     })?;
     let message = if blocked { "已屏蔽该玩家" } else { "已取消屏蔽该玩家" };

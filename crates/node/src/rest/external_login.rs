@@ -67,7 +67,7 @@ struct ExternalLogin<'a> {
         (
             status = 409, body = ErrorBody<'static>,
             description = "`ALREADY_LINKED`: the guest has another external id. `BEING_ERASED`: the player is being erased; \
-             afterwards the id gets a new player. `NOT_EVERYWHERE`: the cluster's upgrade is not complete."
+             afterwards the id gets a new player."
         ),
         (status = 500, description = "`EXTERNAL_LOGIN_ERROR`: no tokens were issued.", body = ErrorBody<'static>),
         (
@@ -196,9 +196,6 @@ fn refusal(error: ProposeError) -> ApiError {
         }
         ProposeError::Rejected(Rejection::PlayerUnknown) => {
             ("This player is being erased. Try again in a few minutes", "BEING_ERASED")
-        }
-        ProposeError::Rejected(Rejection::UnsupportedByNode) => {
-            ("集群升级尚未完成，请稍后重试", "NOT_EVERYWHERE")
         }
         other => return ApiError::from_proposal(other, FAILED),
     };

@@ -16,9 +16,8 @@ pub(super) async fn reader(app: &App, headers: &HeaderMap) -> Reader {
 }
 
 /// Returns what a reader gets of a player's list, or of the list of all.
-pub(super) fn for_reader(app: &App, reader: Reader, player: Option<&str>) -> Listing {
+pub(super) fn for_reader(reader: Reader, player: Option<&str>) -> Listing {
     match reader {
-        _ if app.settings.lists_private_reports => Listing::All,
         Reader::Studio => Listing::All,
         Reader::Player(own) if player == Some(own.as_str()) => Listing::All,
         Reader::Player(_) | Reader::Anybody => Listing::Public,
@@ -27,5 +26,5 @@ pub(super) fn for_reader(app: &App, reader: Reader, player: Option<&str>) -> Lis
 
 /// Like [`for_reader`], for the sender of a request.
 pub(super) async fn for_caller(app: &App, headers: &HeaderMap, player: Option<&str>) -> Listing {
-    for_reader(app, reader(app, headers).await, player)
+    for_reader(reader(app, headers).await, player)
 }

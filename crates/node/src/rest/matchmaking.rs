@@ -104,7 +104,8 @@ pub fn explain_player(app: &App, player: &Player) -> Explained {
         .read(|machine, records| {
             let room = machine.live_rooms_of(player.id).next().map(|room| room.id.to_string());
             let tickets = machine.tickets_of(player.id);
-            let tickets = tickets.map(|ticket| Waiting::explain(machine, records, &ticket, now));
+            let tickets =
+                tickets.filter_map(|ticket| Waiting::explain(machine, records, &ticket, now));
             (room, tickets.collect())
         })
         .value;

@@ -23,8 +23,8 @@ use serverv2_gateway::auth::bans::BanRow;
 use serverv2_gateway::sockets::correspondence::Correspondence;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    BanTarget, BansView, BlocksView, Player, PlayerId, RatedBattle, RatingsView, Rejection,
-    RuleSetId, Score, WallTime, external_id,
+    BanTarget, BansView, BlocksView, Player, PlayerId, RatedBattle, RatingsView, RuleSetId, Score,
+    WallTime, external_id,
 };
 use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
@@ -216,7 +216,7 @@ async fn export_player(
         (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 409, body = ErrorBody<'static>,
-            description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete. `BATTLE_RUNS`: the player's last battle has \
+            description = "`BATTLE_RUNS`: the player's last battle has \
              not ended yet; retry shortly."
         ),
         (
@@ -247,10 +247,6 @@ fn to_api_error(error: ErasePlayerError) -> ApiError {
     match error {
         ErasePlayerError::BattleRunning => {
             ApiError::new(StatusCode::CONFLICT, "对战尚未结束，请稍后重试", "BATTLE_RUNS")
-        }
-        ErasePlayerError::UpgradeIncomplete => {
-            let text = "集群升级尚未完成，暂时无法删除玩家数据";
-            ApiError::new(StatusCode::CONFLICT, text, Rejection::UnsupportedByNode.code())
         }
         ErasePlayerError::Store(error) | ErasePlayerError::Unfinished(error) => {
             ApiError::from_proposal(error, FAILED)

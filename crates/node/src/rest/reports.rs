@@ -185,7 +185,7 @@ async fn battles(
 ) -> Result<Response, ReportRouteError> {
     let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
     let reader = listing::reader(&app, &headers).await;
-    let listing = listing::for_reader(&app, reader, None);
+    let listing = listing::for_reader(reader, None);
     let page =
         reports(&app).page(listing, offset, limit).await.map_err(|error| storage_error(&error))?;
     let end = Paged::<()>::json_suffix(page.total, limit, offset);

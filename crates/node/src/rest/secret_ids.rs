@@ -4,7 +4,6 @@
 //! the path, the query or the body.
 
 use std::cell::Cell;
-use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, HttpBody as _, to_bytes};
@@ -17,16 +16,10 @@ use serverv2_base::system::random;
 use serverv2_gateway::secret_id::Alias;
 use serverv2_machine::{AccessChange, ChangeAccess, DEFAULTS_LEVEL, PlayerId, ScopedKey, SecretId};
 use serverv2_raft::{Cluster, ProposeError};
-use tokio::time::{sleep, timeout};
 use tower::ServiceExt as _;
 
 use super::App;
 use super::error::ApiError;
-
-pub(super) const NOT_UPGRADED: &str = "集群升级尚未完成，请稍后重试";
-/// Time for which a request waits for a new cluster to raise its feature level.
-const LEVEL_TIMEOUT: Duration = Duration::from_secs(2);
-const LEVEL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 tokio::task_local! {
     static PRESENTED: Cell<Option<Alias>>;
@@ -105,27 +98,11 @@ pub(super) async fn issue(
 
 /// Returns whether secret ids are issued now.
 pub(super) fn are_issued(app: &App) -> bool {
-    app.settings.auth.guests.issues_secret_ids() && level(app) >= DEFAULTS_LEVEL
+    app.settings.auth.guests.issues_secret_ids()
+        && app.cluster.read(|machine, _| machine.level()).value >= DEFAULTS_LEVEL
 }
 
 /// The error for a request that would not be safe below the feature level of secret ids.
 pub(super) fn not_upgraded() -> ApiError {
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, NOT_UPGRADED, "NOT_EVERYWHERE")
-}
-
-/// Returns the feature level, after a short wait if the cluster is new and about to raise it.
-pub(super) async fn settled_level(app: &App) -> u32 {
-    let raised = async {
-        while level(app) == serverv2_machine::FIRST_LEVEL
-            && app.cluster.levels().available_upgrade().is_some()
-        {
-            sleep(LEVEL_POLL_INTERVAL).await;
-        }
-    };
-    let _ = timeout(LEVEL_TIMEOUT, raised).await;
-    level(app)
-}
-
-fn level(app: &App) -> u32 {
-    app.cluster.read(|machine, _| machine.level()).value
+    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "集群升级尚未完成，请稍后重试", "NOT_EVERYWHERE")
 }

@@ -120,7 +120,7 @@ async fn assemble(
     }));
     engines.fetch_from(Box::new(move |pack, part| packs::stored_part(&pack_source, pack, part)));
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
-    packs::bounds::start(cluster.clone(), &settings);
+    packs::bounds::start(&settings);
     tokio::spawn(packs::engines::watch(cluster.clone()));
     tokio::spawn(packs::run(cluster.clone(), engines.clone(), settings.data_dir.clone()));
     let history = Arc::<History>::default();

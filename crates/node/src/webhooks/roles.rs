@@ -1,8 +1,7 @@
 //! Decides whether events are written, and which node sends them. One node's missing `WEBHOOK_URL` changes neither.
 
 use serverv2_machine::{
-    BACKEND_LEVEL, ChangeWebhooks, Command, Machine, NodeId, Records, SetWebhooks, WEBHOOKS_LEVEL,
-    WebhookChange, WebhooksView,
+    ChangeWebhooks, Command, Machine, NodeId, Records, SetWebhooks, WebhookChange, WebhooksView,
 };
 use serverv2_raft::{Cluster, NodeStatus, log_limited};
 
@@ -22,20 +21,10 @@ pub(crate) fn sender(
 }
 
 /// Returns the next command with which this node brings the cluster's records up to date.
-fn next_command(
-    status: &NodeStatus,
-    machine: &Machine,
-    records: &dyn Records,
-    has_receiver: bool,
-) -> Option<Command> {
+fn next_command(status: &NodeStatus, records: &dyn Records, has_receiver: bool) -> Option<Command> {
     let view = WebhooksView::new(records);
     let has_none = |node: &NodeId| *node == status.node || view.has_receiver(*node) == Some(false);
-    if machine.level() < WEBHOOKS_LEVEL {
-        None
-    } else if machine.level() >= BACKEND_LEVEL
-        && (has_receiver || view.is_enabled())
-        && view.has_receiver(status.node) != Some(has_receiver)
-    {
+    if (has_receiver || view.is_enabled()) && view.has_receiver(status.node) != Some(has_receiver) {
         Some(ChangeWebhooks { change: WebhookChange::HasReceiver(has_receiver) }.into())
     } else if has_receiver {
         (!view.is_enabled()).then(|| SetWebhooks { enabled: true }.into())
@@ -51,8 +40,7 @@ pub(crate) async fn sync(cluster: &Cluster, has_receiver: bool) {
     // There are at most two commands.
     for _ in 0..2 {
         let status = cluster.status();
-        let next =
-            cluster.read(|machine, records| next_command(&status, machine, records, has_receiver));
+        let next = cluster.read(|_, records| next_command(&status, records, has_receiver));
         let Some(command) = next.value else { return };
         if command == (SetWebhooks { enabled: false }).into() {
             log_limited!(warn, ""; "turning webhooks off, because no node has WEBHOOK_URL");

@@ -12,9 +12,10 @@ use crate::socketio::dispatcher::ProposalFailure;
 use crate::socketio::{ACK_TIMEOUT, EventRequest, Gateway};
 
 impl Gateway {
+    /// Returns whether the battle uses scripted rules, which run on its owner and define the format of a choice.
     pub(in crate::socketio) fn has_owner(&self, room: RoomId) -> bool {
         self.cluster
-            .read(|machine, _| machine.room(room).is_some_and(|it| machine.has_owner(it.setup)))
+            .read(|machine, _| machine.room(room).is_some_and(|it| it.setup.pack.is_scripted()))
             .value
     }
 

@@ -4,7 +4,6 @@ use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::engine::Selection;
 use serverv2_battle::engine::forms::too_long;
-use serverv2_machine::limits::SELECTION_BYTES_MAX;
 use serverv2_machine::{RoomId, Seat};
 
 use super::queries::worker_deadline;
@@ -17,7 +16,7 @@ pub(super) fn refused(reason: impl Into<String>) -> AckError {
 }
 
 impl Gateway {
-    /// Admits a choice above the usual limit, if the rules allow its size and the battle has an owner to commit it.
+    /// Admits a choice above the usual limit, if the rules allow its size.
     pub(super) async fn long_value(
         &self,
         room: RoomId,
@@ -28,9 +27,8 @@ impl Gateway {
         let forms = self.query_replica(room, worker_deadline(), move |replica| {
             replica?.battle().forms().map(|it| (it.value_bytes_max(), it.is_offered(seat)))
         });
-        let (allowed, has_form) =
+        let (bytes_max, has_form) =
             forms.await.map_err(|_| unavailable_error(event))?.unwrap_or_default();
-        let bytes_max = if self.has_owner(room) { allowed } else { SELECTION_BYTES_MAX };
         if text.len() <= bytes_max {
             Ok(Selection::Own(text.into()))
         } else if has_form {

@@ -124,6 +124,6 @@ async fn queue_bot(gateway: &Arc<Gateway>, Example { choice, team }: Example) ->
     let terms = active.resolve(choice).ok()?;
     let team = terms.admit(candidate, TeamPurpose::Battle).await.ok()?;
     let sender = (bot.session.clone(), socket_id());
-    let join = gateway.join_command(sender, &terms, team).await;
+    let join = gateway.join_checked(sender, &terms, team).await;
     propose(&gateway.cluster, join).await.map(|()| bot)
 }

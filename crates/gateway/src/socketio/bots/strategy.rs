@@ -13,7 +13,7 @@ fn picks_best() -> bool {
 }
 
 /// Picks a choice that does not give up. The value for a form comes from the rules' `suggest`, or from its schema.
-pub(super) fn choose(replica: &Replica, seat: Seat, has_forms: bool) -> Option<Selection> {
+pub(super) fn choose(replica: &Replica, seat: Seat) -> Option<Selection> {
     let (battle, player) = (replica.battle(), replica.setup().players[seat].player);
     if !replica.progress().pending.contains(&seat) {
         return None;
@@ -24,8 +24,7 @@ pub(super) fn choose(replica: &Replica, seat: Seat, has_forms: bool) -> Option<S
         it.get("$form").is_none() && kind != "surrender" && kind != "resign"
     };
     let (listed, mut choices): (Vec<_>, Vec<_>) = offers.filter(|(it, _)| is_move(it)).unzip();
-    if has_forms
-        && (listed.is_empty() || picks_best())
+    if (listed.is_empty() || picks_best())
         && let Some(forms) = battle.forms()
         && let Some(value) = forms.random_value(seat, rand::random())
     {

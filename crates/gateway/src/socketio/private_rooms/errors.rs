@@ -89,10 +89,6 @@ fn other(event: Event, rejection: &Rejection) -> AckError {
             AckError::new("INVALID_STATE", crate::socketio::correspondence::NEEDS_TOKEN)
         }
         Rejection::TeamTooLarge => AckError::new("INVALID_TEAM", "队伍数据过大"),
-        // A node in the cluster runs an older build.
-        Rejection::UnsupportedByNode => {
-            AckError::new("INTERNAL_ERROR", "服务器正在升级，请稍后再试")
-        }
         other => AckError::new(event.error_code(), other.code()),
     }
 }

@@ -7,12 +7,11 @@ use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_battle::engine::TeamRejection;
 use serverv2_battle::rulesets::RuleSets;
 use serverv2_machine::{
-    Added, CheckedTeam, Command, PrivateRoom, RuleSetChoice, RuleSetId, SEATING_LEVEL, SessionKey,
+    Added, CheckedTeam, Command, PrivateRoom, RuleSetChoice, RuleSetId, SessionKey,
     StartCheckedPrivateRoom, StartPrivateRoom, Terms,
 };
 
 use super::errors;
-use crate::released;
 use crate::socketio::Gateway;
 use crate::socketio::bots::team_like;
 use crate::socketio::terms::{ActivePack, ResolvedTerms};
@@ -67,16 +66,16 @@ impl Gateway {
         socket: &LocalSocket,
         (rule_set, is_among_peers): (&RuleSetId, bool),
         options: Option<&Json>,
-    ) -> Result<Added<Terms, SEATING_LEVEL>, AckError> {
+    ) -> Result<Terms, AckError> {
         // Browsers that run the battle themselves have their own rules.
         let Some(active) = self.active_pack().await.filter(|_| !is_among_peers) else {
-            return Ok(Added::default());
+            return Ok(Terms::default());
         };
         let terms = active.resolve(RuleSetChoice::Named(rule_set.clone()));
         let terms = terms.or_else(|_| active.resolve(RuleSetChoice::Default)).map_err(refusal)?;
         let (terms, _) = terms.with_options(options).await.map_err(errors::bad_config)?.for_room();
         socket.check_range(terms.seats).map_err(errors::cannot_show)?;
-        Ok(Added(terms))
+        Ok(terms)
     }
 
     /// Builds the command that starts a room's battle. All teams are validated again against one pack, because the pack
@@ -135,8 +134,7 @@ impl Gateway {
             terms: Added(terms),
             rules: Added(rules),
         };
-        let checked = StartCheckedPrivateRoom { start, pack: active.pack.clone(), others };
-        Ok(released::start_room(&self.cluster, checked))
+        Ok(StartCheckedPrivateRoom { start, pack: active.pack.clone(), others }.into())
     }
 
     /// Returns a function that resolves a room's optional rule set ID to the rule set that applies.

@@ -122,8 +122,7 @@ struct TimeForm {
         (status = 200, description = "The battle, with the new deadlines.", body = Success<BackendBattle>),
         (
             status = 409, body = ErrorBody<'static>,
-            description = "`BATTLE_OVER`: the battle has ended. `INPUTS_FULL`: a player has got more time 200 times. \
-             `NOT_EVERYWHERE`: the cluster's upgrade is not complete."
+            description = "`BATTLE_OVER`: the battle has ended. `INPUTS_FULL`: a player has got more time 200 times."
         ),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),

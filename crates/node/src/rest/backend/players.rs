@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 
 use super::battles::time_of;
 use super::request::{self, NamedPlayer, Refused, refusal};
-use crate::rest::error::{ApiError, ErrorBody, Success};
+use crate::rest::error::{ApiError, Success};
 use crate::rest::tokens::LOGOUT_TIMEOUT;
 use crate::rest::{App, Operator, responses};
 
@@ -94,7 +94,6 @@ async fn set_holiday(
     request_body = PauseForm,
     responses(
         (status = 200, description = "The clocks are paused.", body = Success<Holiday>),
-        (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),
@@ -121,7 +120,6 @@ pub(super) async fn pause(
     request_body = PlayersForm,
     responses(
         (status = 200, description = "The clocks run.", body = Success<Holiday>),
-        (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),
@@ -143,7 +141,6 @@ pub(super) async fn resume(
     request_body = PlayersForm,
     responses(
         (status = 200, description = "The logins have ended.", body = Success<LoginsEnded>),
-        (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),

@@ -145,10 +145,6 @@ pub(super) fn refusal(error: ProposeError) -> ApiError {
         return ApiError::from_proposal(error, FAILED);
     };
     match rejection {
-        Rejection::UnsupportedByNode => conflict(
-            "NOT_EVERYWHERE",
-            "The operator has to finish the upgrade with `serverv2 cluster upgrade`",
-        ),
         Rejection::BattleOver => conflict("BATTLE_OVER", "The battle has ended"),
         Rejection::NotSeated => {
             ApiError::validation("players: one of them does not play in this battle")

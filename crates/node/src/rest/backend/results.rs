@@ -6,13 +6,12 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{Epoch, Rejection, ResultsView};
-use serverv2_raft::ProposeError;
+use serverv2_machine::{Epoch, ResultsView};
 use utoipa::{IntoParams, ToSchema};
 
 use super::battles::{BackendBattle, PAGE_MAX};
 use super::request::{Refused, refusal};
-use crate::rest::error::{ApiError, ErrorBody, Success};
+use crate::rest::error::{ApiError, Success};
 use crate::rest::{App, responses};
 
 /// A page of ended battles, in the order in which the cluster has recorded their results.
@@ -53,7 +52,6 @@ fn parse_cursor(text: &str) -> Option<([u8; 16], u64)> {
     params(ResultQuery),
     responses(
         (status = 200, description = "A page.", body = Success<ResultPage>),
-        (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
         Refused, responses::Unavailable,
     ),
     security(("bearer" = [])),
@@ -90,6 +88,6 @@ pub(super) async fn list(
         })
     });
     let page = page.await.map_err(refusal)?.value;
-    let page = page.ok_or_else(|| refusal(ProposeError::Rejected(Rejection::UnsupportedByNode)))?;
+    let page = page.ok_or_else(ApiError::unavailable)?;
     Ok(Success::response(None, page))
 }

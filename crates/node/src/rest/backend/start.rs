@@ -11,8 +11,8 @@ use serverv2_gateway::auth::bans;
 use serverv2_gateway::socketio::StartError;
 use serverv2_machine::limits::{CORRESPONDENCE_PER_PLAYER_MAX, SEATS_MAX};
 use serverv2_machine::{
-    Assignment, AssignmentsView, BACKEND_LEVEL, Digest, KeyScope, Player, PlayerId, Rejection,
-    RoomId, Seats, StartBattle, Started,
+    Assignment, AssignmentsView, Digest, KeyScope, Player, PlayerId, Rejection, RoomId, Seats,
+    StartBattle, Started,
 };
 use serverv2_raft::ProposeError;
 use sha2::{Digest as _, Sha256};
@@ -70,7 +70,7 @@ fn hash(text: &str) -> Digest {
         (
             status = 409, body = ErrorBody<'static>,
             description = "`PLAYER_BANNED`, `PLAYER_BUSY`, `GAMES_FULL`: a player is banned, is in a live battle, or has too \
-             many correspondence battles. `NOT_EVERYWHERE`: the cluster's upgrade is not complete."
+             many correspondence battles."
         ),
         Refused, responses::BodyRejected, responses::KeyReused, responses::Unavailable,
     ),
@@ -84,18 +84,15 @@ pub(super) async fn start(
     let form: StartForm = request::read(&app, request).await?;
     let assignment = form.assignment(header.map(|it| it.key.to_string()).as_deref())?;
     // A retry gets its battle even if a player has been banned or erased since, or the rules have changed.
-    let earlier = app.cluster.read_linearizable(|machine, records| {
-        (machine.level(), assignment.key.and_then(|key| AssignmentsView::new(records).by_key(key)))
+    let earlier = app.cluster.read_linearizable(|_, records| {
+        assignment.key.and_then(|key| AssignmentsView::new(records).by_key(key))
     });
     let Started { room, is_new } = match earlier.await.map_err(refusal)?.value {
-        (_, Some((room, earlier))) if earlier.request == assignment.request => {
+        Some((room, earlier)) if earlier.request == assignment.request => {
             Started { room, is_new: false }
         }
-        (_, Some(_)) => return Err(idempotency::reused()),
-        (level, None) if level < BACKEND_LEVEL => {
-            return Err(refusal(ProposeError::Rejected(Rejection::UnsupportedByNode)));
-        }
-        (_, None) => {
+        Some(_) => return Err(idempotency::reused()),
+        None => {
             let command = form.command(&app, assignment).await?;
             let players = command.seats.each_ref().map(|seat| seat.player);
             let started = app.cluster.propose(command, None).await;

@@ -6,7 +6,6 @@ use serverv2_machine::{LogTime, Machine, Pairing, Records, TicketView, WaitReaso
 use serverv2_raft::{Cluster, QUORUM_SILENCE_MAX};
 use utoipa::ToSchema;
 
-use crate::released;
 use crate::rest::language;
 
 /// A ticket in the queue, and the reason why it has no match yet.
@@ -16,13 +15,10 @@ use crate::rest::language;
 pub struct Waiting {
     /// The id of the session that joined the queue.
     pub session_id: String,
-    /// The rule set. Only players waiting for the same one are paired. Null until the cluster's upgrade is complete;
-    /// until then there is a single queue.
-    #[schema(required = true)]
-    pub(crate) rule_set_id: Option<String>,
+    /// The rule set. Only players waiting for the same one are paired.
+    pub(crate) rule_set_id: String,
     /// The player's rating in this rule set.
-    #[schema(required = true)]
-    pub(crate) rating: Option<u32>,
+    pub(crate) rating: u32,
     /// How long the player has waited, excluding time without a leader.
     pub waited_ms: u64,
     /// Number of other players in this queue who could be paired.
@@ -101,22 +97,19 @@ impl Waiting {
         records: &dyn Records,
         ticket: &TicketView<'_>,
         ExplainContext { now, has_majority }: ExplainContext,
-    ) -> Self {
-        let wait = machine.wait_status(records, ticket.session);
-        let (reason, others) = match &wait {
-            Some(WaitStatus { reason, others, .. }) => (*reason, *others),
-            None => released::explain_single_queue(machine, ticket),
-        };
+    ) -> Option<Self> {
+        let WaitStatus { reason, others, queue, rating, .. } =
+            machine.wait_status(records, ticket.session)?;
         let reason = has_majority.then_some(reason);
         let waited_ms = now.ms_since(ticket.at);
-        let window = wait.as_ref().and_then(|wait| match wait.queue.pairing {
+        let window = match queue.pairing {
             Pairing::FirstCome => None,
             Pairing::ByRating(window) => Some(window),
-        });
+        };
         let mut waiting = Self {
             session_id: ticket.session.session.to_string(),
-            rule_set_id: wait.as_ref().map(|wait| wait.queue.rule_set.to_string()),
-            rating: wait.map(|wait| wait.rating),
+            rule_set_id: queue.rule_set.to_string(),
+            rating,
             waited_ms,
             others,
             is_by_rating: window.is_some(),
@@ -139,17 +132,14 @@ impl Waiting {
             Language::Chinese => waiting.in_chinese(&chinese(reason, now)),
             Language::English => waiting.explanation.clone(),
         };
-        waiting
+        Some(waiting)
     }
 
     fn in_english(&self) -> String {
-        let seconds = self.waited_ms / 1_000;
-        let mut text = match (&self.rule_set_id, self.rating) {
-            (Some(rules), Some(rating)) => format!(
-                "The player has waited {seconds} s for an opponent in rule set {rules}, with a rating of {rating}."
-            ),
-            _ => format!("The player has waited {seconds} s for an opponent."),
-        };
+        let (seconds, rules, rating) = (self.waited_ms / 1_000, &self.rule_set_id, self.rating);
+        let mut text = format!(
+            "The player has waited {seconds} s for an opponent in rule set {rules}, with a rating of {rating}."
+        );
         match self.rating_difference_max {
             Some(most) => {
                 text += &format!(" The opponent's rating may currently differ by up to {most}.");
@@ -166,11 +156,8 @@ impl Waiting {
     }
 
     fn in_chinese(&self, why: &str) -> String {
-        let mut text = format!("已等待{}秒", self.waited_ms / 1_000);
-        if let (Some(rules), Some(rating)) = (&self.rule_set_id, self.rating) {
-            text += &format!("，规则集{rules}，评分{rating}");
-        }
-        text += "。";
+        let (seconds, rules, rating) = (self.waited_ms / 1_000, &self.rule_set_id, self.rating);
+        let mut text = format!("已等待{seconds}秒，规则集{rules}，评分{rating}。");
         match self.rating_difference_max {
             Some(most) => text += &format!("目前可接受的评分差距为{most}。"),
             None if self.is_by_rating => text += "目前可接受任何评分的对手。",

@@ -9,17 +9,13 @@ pub(crate) mod tasks;
 
 use std::time::Duration;
 
-use serverv2_machine::{
-    AdvanceErasure, COMPLETE_ERASURE_LEVEL, ErasePlayer, ErasureStep, PlayerId, Rejection,
-    ReportsView,
-};
+use serverv2_machine::{AdvanceErasure, ErasePlayer, ErasureStep, PlayerId, ReportsView};
 use serverv2_raft::ProposeError;
 use serverv2_stores::accounts::StoreError;
 use serverv2_stores::reports::Listing;
 use tokio::time::{Instant, sleep};
 
 use super::App;
-use crate::released;
 
 /// Timeout for the player's last battle to end and its report to be written.
 const BATTLE_END_TIMEOUT: Duration = Duration::from_secs(20);
@@ -31,9 +27,6 @@ pub enum ErasePlayerError {
     /// The player's last battle or its report did not finish in time.
     #[error("the player's last battle has not ended yet: try again shortly")]
     BattleRunning,
-    /// The cluster may still contain an older build.
-    #[error("erasing players requires a higher feature level: run `serverv2 cluster upgrade`")]
-    UpgradeIncomplete,
     /// The cluster or the database did not respond, or rejected the request.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -47,19 +40,12 @@ pub enum ErasePlayerError {
 
 impl From<ProposeError> for ErasePlayerError {
     fn from(error: ProposeError) -> Self {
-        match error {
-            ProposeError::Rejected(Rejection::UnsupportedByNode) => Self::UpgradeIncomplete,
-            other => Self::Store(other.into()),
-        }
+        Self::Store(error.into())
     }
 }
 
 /// Erases a player and returns the number of their battles.
 pub(super) async fn erase(app: &App, player: PlayerId) -> Result<u64, ErasePlayerError> {
-    if !is_replicated(app) {
-        let delete = Box::pin(delete(app, player, BATTLE_END_TIMEOUT));
-        return released::erase_under_ban(&app.cluster, player, delete).await;
-    }
     propose(app, ErasureStep::Begin(player)).await?;
     // Count first, because the leader may take over some of the work.
     let mut stored = 0;
@@ -72,11 +58,6 @@ pub(super) async fn erase(app: &App, player: PlayerId) -> Result<u64, ErasePlaye
         Err(ErasePlayerError::Store(error)) => Err(ErasePlayerError::Unfinished(error)),
         Err(other) => Err(other),
     }
-}
-
-/// Returns whether the feature level allows erasures to be recorded in the Raft log.
-fn is_replicated(app: &App) -> bool {
-    app.cluster.read(|machine, _| machine.level()).value >= COMPLETE_ERASURE_LEVEL
 }
 
 pub(crate) async fn propose(app: &App, step: ErasureStep) -> Result<(), ErasePlayerError> {
@@ -107,15 +88,8 @@ async fn delete(app: &App, player: PlayerId, timeout: Duration) -> Result<u64, E
         check_database(app)?;
         sleep(POLL_INTERVAL).await;
     }
-    // At a lower feature level, no later step would remove them again.
-    let is_replicated = is_replicated(app);
-    if !is_replicated && has_unwritten_report(app, player) {
-        return Err(ErasePlayerError::BattleRunning);
-    }
     battles += app.accounts.erase(player).await?;
-    if is_replicated {
-        propose(app, ErasureStep::Deleted(player)).await?;
-    }
+    propose(app, ErasureStep::Deleted(player)).await?;
     Ok(battles)
 }
 

@@ -9,8 +9,7 @@ use std::time::Duration;
 use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, MentionKind, PlayerId};
 use serverv2_stores::accounts::StoreError;
 
-use super::{BATTLE_END_TIMEOUT, ErasePlayerError, delete, is_replicated, propose};
-use crate::released;
+use super::{BATTLE_END_TIMEOUT, ErasePlayerError, delete, propose};
 use crate::rest::App;
 
 /// File in the data directory with the list that a restored node has yet to apply.
@@ -41,14 +40,12 @@ pub fn apply_erasures_at_start(dir: &Path, list: &[ErasedId]) -> io::Result<()> 
     std::fs::File::open(dir)?.sync_all()
 }
 
-/// Applies the list that a restore has left in the data directory, if any. Returns `false`, and keeps the file, while
-/// the feature level is too low to record erasures and to scrub.
-pub(super) async fn apply_restored(app: &App) -> Result<bool, String> {
-    let can_record_erasures = is_replicated(app);
+/// Applies the list that a restore has left in the data directory, if any.
+pub(super) async fn apply_restored(app: &App) -> Result<(), String> {
     let path = app.settings.data_dir.join(RESTORED_LIST);
     let failed = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
     let text = match std::fs::read_to_string(&path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(true),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         text => text.map_err(|error| failed(&error))?,
     };
     let list = parse_erasures(&text).map_err(|error| failed(&error))?;
@@ -61,10 +58,7 @@ pub(super) async fn apply_restored(app: &App) -> Result<bool, String> {
         }
     }
     tracing::info!(players = players.len(), "applied the list of erasures");
-    if can_record_erasures {
-        std::fs::remove_file(&path).map_err(|error| failed(&error))?;
-    }
-    Ok(can_record_erasures)
+    std::fs::remove_file(&path).map_err(|error| failed(&error))
 }
 
 /// Erases the players who have a tombstone in the database but are not in the cluster's list of erasures. This happens
@@ -124,14 +118,12 @@ pub(crate) async fn apply(
     for player in &found {
         begin(app, *player).await?;
     }
-    if is_replicated(app) {
-        // The leader finds games through a player's own ratings, which an earlier erasure may have deleted.
-        for (player, keys) in &games {
-            remove_mentions(app, *player, keys).await?;
-        }
-        for hashes in list.chunks(PROPOSAL_ITEMS) {
-            propose(app, ErasureStep::List(hashes.to_vec())).await?;
-        }
+    // The leader finds games through a player's own ratings, which an earlier erasure may have deleted.
+    for (player, keys) in &games {
+        remove_mentions(app, *player, keys).await?;
+    }
+    for hashes in list.chunks(PROPOSAL_ITEMS) {
+        propose(app, ErasureStep::List(hashes.to_vec())).await?;
     }
     let mut after = String::new();
     while let Some(database) = &app.reports.database {
@@ -162,10 +154,6 @@ pub(super) async fn remove_mentions(
 }
 
 async fn begin(app: &App, player: PlayerId) -> Result<(), ErasePlayerError> {
-    if !is_replicated(app) {
-        let delete = Box::pin(delete(app, player, BATTLE_END_TIMEOUT));
-        return Box::pin(released::erase_under_ban(&app.cluster, player, delete)).await.map(drop);
-    }
     propose(app, ErasureStep::Begin(player)).await?;
     if let Err(error) = delete(app, player, Duration::ZERO).await {
         tracing::debug!(%error, "an erasure is left to the leader");

@@ -13,9 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::files::{check_free_space, remove_from_local_files};
 use super::list;
-use super::{
-    ErasePlayerError, check_database, delete, has_unwritten_report, is_replicated, propose,
-};
+use super::{ErasePlayerError, check_database, delete, has_unwritten_report, propose};
 use crate::rest::App;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -31,19 +29,13 @@ const BATCH_SIZE: usize = 256;
 /// drain.
 pub(crate) async fn start(app: &Arc<App>, was_restored: bool) {
     // The node must not serve clients until this has succeeded.
-    let is_complete = loop {
-        match Box::pin(list::apply_restored(app)).await {
-            Ok(is_complete) => break is_complete,
-            Err(error) => log_unfinished(&error),
-        }
+    while let Err(error) = Box::pin(list::apply_restored(app)).await {
+        log_unfinished(&error);
         sleep(RETRY_DELAY).await;
-    };
+    }
     while was_restored && let Err(error) = Box::pin(list::apply_tombstones(app)).await {
         log_unfinished(&error.to_string());
         sleep(RETRY_DELAY).await;
-    }
-    if !is_complete {
-        tokio::spawn(reapply_after_upgrade(Arc::downgrade(app)));
     }
     tokio::spawn(finish_erasures(Arc::downgrade(app)));
     tokio::spawn(watch_local_files(Arc::downgrade(app)));
@@ -65,25 +57,12 @@ fn log_unscrubbed(error: &str) {
     log_limited!(warn, error; %error, "failed to remove erased data from this node's files; retrying");
 }
 
-/// Repeats [`list::apply_restored`] once the feature level allows it to complete.
-async fn reapply_after_upgrade(node: Weak<App>) {
-    while let Some(app) = sleep_unless_stopping(RETRY_DELAY, &node).await {
-        if !is_replicated(&app) {
-            continue;
-        }
-        match Box::pin(list::apply_restored(&app)).await {
-            Ok(_) => return,
-            Err(error) => log_unfinished(&error),
-        }
-    }
-}
-
 /// Advances the unfinished erasures while this node is the leader.
 async fn finish_erasures(node: Weak<App>) {
     let (mut delay, mut cursor, mut tombstones_applied) = (CHECK_INTERVAL, None::<PlayerId>, false);
     while let Some(app) = sleep_unless_stopping(delay, &node).await {
         delay = CHECK_INTERVAL;
-        if !app.cluster.status().is_leader || !is_replicated(&app) {
+        if !app.cluster.status().is_leader {
             continue;
         }
         let batch = app
