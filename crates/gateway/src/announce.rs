@@ -32,12 +32,12 @@ use self::metrics::NoticeOutcome;
 pub use self::notice::condition_request;
 pub use self::notice::{Announcement, DATA_BYTES_MAX, To};
 use serverv2_config::AnnounceSettings;
+use serverv2_service::sessions::LocalSessions;
 use serverv2_stores::redis::subscriber::{self, SubscribedChannels};
 use serverv2_stores::redis::{Operation, Redis, keys};
 
 use self::notice::{Notice, NoticeCommand, PeerRequestKind, count_request, request_kind};
 use crate::health::{LocalCondition, NodeChecks};
-use crate::sockets::sessions::LocalSessions;
 
 /// Maximum number of in-flight notices from this node. Further ones are rejected.
 const SENDING_MAX: usize = 32;

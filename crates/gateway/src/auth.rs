@@ -1,6 +1,5 @@
-//! Admission checks that Socket.IO and REST share: whether a token is valid now, and whether a player or network is
-//! banned.
+//! What the handshake remembers about the clients that it admits.
 
-pub mod access;
-pub mod bans;
 pub mod guests;
+
+pub use serverv2_service::bans;

@@ -1,5 +1,5 @@
-//! Client connections: accepts and authenticates them, turns Socket.IO events into commands, and delivers the effects
-//! of the Raft log to sockets in log order. Start reading at [`socketio`].
+//! Client connections: accepts and authenticates them, and translates between Socket.IO and the use cases of
+//! `serverv2_service`. Start reading at [`socketio`].
 
 pub mod announce;
 pub mod auth;

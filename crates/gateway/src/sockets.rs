@@ -1,4 +1,4 @@
-//! This node's open sockets: their sessions, the messages sent to them and their wire format, disconnection, and
+//! This node's open sockets: the messages sent to them and their wire format, disconnection, and
 //! counters.
 //!
 //! All code that sends to clients builds on this module. It contains no game logic.
@@ -6,13 +6,13 @@
 pub mod correspondence;
 pub(crate) mod counters;
 pub(crate) mod disconnector;
+pub(crate) mod errors;
 pub(crate) mod extended;
 mod private_results;
 pub mod private_rooms;
 pub mod rate_limiter;
-mod seats;
+pub(crate) mod responder;
 pub mod send_queue;
-pub mod sessions;
 pub(crate) mod socket;
 mod subscriber;
 pub(crate) mod traffic;

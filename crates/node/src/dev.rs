@@ -9,8 +9,8 @@ use serverv2_machine::PackRef;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
+use crate::app::App;
 use crate::pages::workbench;
-use crate::rest::App;
 
 /// How long to retry. A data pack can be activated only once all nodes have started.
 const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(20);

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{PlayerId, WallTime};
+use serverv2_service::erasure::possible_ids;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
@@ -230,10 +231,4 @@ fn event(kind: &str, is_bad: bool, text: &str) -> StoredEvent {
         text: text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
         players: possible_ids(text).collect(),
     }
-}
-
-/// Returns the words of a text that could be player ids.
-pub(crate) fn possible_ids(text: &str) -> impl Iterator<Item = PlayerId> {
-    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-'));
-    words.filter_map(|word| word.parse().ok())
 }

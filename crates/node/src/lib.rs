@@ -1,9 +1,11 @@
 //! A complete node: the REST API, the operator API, metrics and browser pages. [`server`] starts all parts and shuts
 //! them down in order.
 
+pub mod app;
 pub mod balance;
 pub mod control;
 pub mod dev;
+mod export;
 pub mod history;
 pub mod mail;
 pub mod metrics;

@@ -33,6 +33,7 @@ use serverv2_gateway::health::{LocalReadiness, NodeChecks, ReadinessState, Stats
 use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::Gateway;
 use serverv2_raft::Cluster;
+use serverv2_service::Service;
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::mirror::Mirror;
 use serverv2_stores::reports::LocalReports;
@@ -54,6 +55,7 @@ pub(crate) struct MetricSources<'a> {
     pub(crate) readiness: &'a LocalReadiness,
     pub(crate) connections: &'a LocalConnections,
     pub(crate) cluster: &'a Cluster,
+    pub(crate) service: &'a Service,
     pub(crate) gateway: &'a Gateway,
     pub(crate) reports: &'a LocalReports,
     pub(crate) announcer: &'a Announcer,

@@ -13,10 +13,11 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
+use serverv2_service::explanation::Explained;
 
+use crate::app::App;
+pub(crate) use crate::app::Operator;
 use crate::history::HistoryResponse;
-pub(crate) use crate::rest::Operator;
-use crate::rest::{App, Explained};
 
 mod actions;
 mod bans;
@@ -181,7 +182,7 @@ async fn get_player(
 async fn list_bans(
     State(state): State<OperatorState>,
     after: Result<Query<BanSubject>, QueryRejection>,
-) -> JsonResult<serverv2_gateway::auth::bans::Bans> {
+) -> JsonResult<serverv2_service::bans::Bans> {
     bans::list(&state.app, &parse_query(after)?).await.map(Json)
 }
 

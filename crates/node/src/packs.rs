@@ -15,7 +15,7 @@ use tracing::warn;
 
 pub use self::upload::UploadProgress;
 use self::upload::{Report, StorePackError, Upload};
-use crate::rest::App;
+use crate::app::App;
 
 /// Intervals between checks that the active pack is in the Raft log: short while a new cluster starts, longer
 /// afterwards.

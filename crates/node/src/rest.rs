@@ -16,9 +16,7 @@ use tower::ServiceExt;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
-mod actor;
 mod announce;
-mod app;
 mod assign;
 pub mod auth;
 pub mod backend;
@@ -39,7 +37,6 @@ mod guard;
 mod health;
 pub mod idempotency;
 mod landing;
-mod language;
 mod listing;
 mod live;
 mod matchmaking;
@@ -61,15 +58,12 @@ mod tokens;
 
 use normalise::PathNormaliser;
 
-pub(crate) use actor::Operator;
-pub use app::{App, Components};
+pub use crate::app::App;
+use crate::app::{Operator, language};
 pub use body::BodyBudget;
 pub(crate) use first_use::with_first_use;
-pub use matchmaking::{ExplainContext, Explained, Waiting, explain_player};
-pub(crate) use personal::erasure;
-pub use personal::erasure::list::{apply_erasures_at_start, parse_erasures};
-pub use personal::{ErasePlayerError, Receipt, Recipient, erase, export};
-pub use rate::RateLimits;
+pub use serverv2_service::erasure::{apply_erasures_at_start, parse_erasures};
+pub use serverv2_service::explanation::Explained;
 pub(crate) use sessions::admin_label;
 pub use starting::starting_router;
 pub(crate) use starting::with_exclusion;

@@ -10,6 +10,8 @@ use serde::ser::{Serialize, SerializeTuple, Serializer};
 use serverv2_base::events::Push;
 use serverv2_machine::{NanoId, PlayerId, RoomId};
 use serverv2_raft::{Cluster, NOTICE_BYTES_MAX};
+use serverv2_service::sessions::LocalSessions;
+use serverv2_service::sockets::{DisconnectReason, Socket};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tracing::{debug, info};
@@ -18,9 +20,7 @@ use super::metrics::{AnnounceMetrics, NoticeOutcome};
 use super::node::{NodeJsBroadcast, Room};
 use super::notice::{Announcement, Notice, NoticeCommand, To};
 use crate::health::LocalCondition;
-use crate::sockets::counters::DisconnectReason;
 use crate::sockets::extended::SessionClosing;
-use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::LocalSocket;
 
 /// Capacity of the queue. Each notice has at most [`NOTICE_BYTES_MAX`] bytes.
@@ -164,7 +164,9 @@ impl LocalDelivery {
             NoticeCommand::Disconnect(player) => {
                 let sockets = self.sessions.all().into_iter().map(|(socket, _)| socket);
                 for socket in sockets.filter(|socket| socket.session.player == player) {
-                    socket.push_extended(Push::SessionClosing, &SessionClosing::kicked(""));
+                    if let Some(socket) = LocalSocket::of(&socket) {
+                        socket.push_extended(Push::SessionClosing, &SessionClosing::kicked(""));
+                    }
                     socket.dismiss(DisconnectReason::Disconnected);
                 }
             }
@@ -204,21 +206,24 @@ impl LocalDelivery {
         self.emit(sockets, &message.event, &EventArguments::NodeJs(message.arguments)).await;
     }
 
-    async fn emit(&self, sockets: Vec<Arc<LocalSocket>>, event: &str, arguments: &EventArguments) {
+    async fn emit(&self, sockets: Vec<Arc<dyn Socket>>, event: &str, arguments: &EventArguments) {
         info!(event, sockets = sockets.len(), "emitting an announcement");
         for batch in sockets.chunks(EMIT_BATCH_SIZE) {
-            batch.iter().for_each(|socket| socket.announce(event, arguments));
+            batch
+                .iter()
+                .filter_map(LocalSocket::of)
+                .for_each(|socket| socket.announce(event, arguments));
             yield_now().await;
         }
     }
 
-    fn player_sockets(&self, player: PlayerId) -> Vec<Arc<LocalSocket>> {
+    fn player_sockets(&self, player: PlayerId) -> Vec<Arc<dyn Socket>> {
         let mut sockets = self.sessions.all_current();
         sockets.retain(|socket| socket.session.player == player);
         sockets
     }
 
-    fn room_sockets(&self, room: RoomId) -> Vec<Arc<LocalSocket>> {
+    fn room_sockets(&self, room: RoomId) -> Vec<Arc<dyn Socket>> {
         let seats = self.cluster.read(|machine, _| {
             machine.room(room).map(|room| room.seats.map(|seat| seat.session.clone()))
         });
@@ -227,7 +232,7 @@ impl LocalDelivery {
     }
 
     /// Returns the sockets in any of `rooms`, without duplicates.
-    fn in_rooms(&self, rooms: &[Room]) -> Vec<Arc<LocalSocket>> {
+    fn in_rooms(&self, rooms: &[Room]) -> Vec<Arc<dyn Socket>> {
         let mut found = Vec::new();
         for room in rooms {
             match room {

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_raft::Cluster;
+use serverv2_service::sessions::LocalSessions;
 
 use super::LocalReadiness;
-use crate::sockets::sessions::LocalSessions;
 
 /// Maximum size of a node's status report, in bytes.
 const REPORT_BYTES_MAX: usize = 2_048;

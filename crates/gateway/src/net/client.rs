@@ -8,13 +8,14 @@
 //! genuine one. If they name different clients, preferring one would let a client choose its address, and ignoring all
 //! would make it the proxy. Such a request is therefore rejected, as is one whose address is unreadable.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr};
 
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use serverv2_config::TrustedProxies;
 use serverv2_raft::OngoingCondition;
+pub use serverv2_service::access::{limit_key, network};
 use tracing::warn;
 
 use super::Connection;
@@ -108,24 +109,6 @@ fn reported_client(
         client = hop_address(hop)?;
     }
     Some(client)
-}
-
-/// Returns the /64 prefix of an IPv6 address. Limits treat it as one client, because a client usually controls the
-/// whole prefix.
-pub fn network(address: Ipv6Addr) -> [u16; 4] {
-    let [a, b, c, d, ..] = address.segments();
-    [a, b, c, d]
-}
-
-/// Returns the IP address by which limits identify a client: the address itself for IPv4, and its /64 prefix for IPv6.
-pub fn limit_key(address: IpAddr) -> IpAddr {
-    match address {
-        IpAddr::V4(_) => address,
-        IpAddr::V6(address) => {
-            let [a, b, c, d] = network(address);
-            [a, b, c, d, 0, 0, 0, 0].into()
-        }
-    }
 }
 
 /// Parses an address in the forms that proxies write: `192.0.2.1`, `192.0.2.1:4711`, `2001:db8::1`,

@@ -1,8 +1,4 @@
-//! Authentication of Socket.IO connections (docs/protocol §3.2), and disconnection of sockets whose token is no longer
-//! valid.
-//!
-//! A revocation cannot be missed: a connecting socket checks for revocations after it is added to the session table,
-//! and applying a revocation scans that table. At least one of the two sees the other.
+//! Authentication of Socket.IO connections (docs/protocol §3.2).
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,28 +10,17 @@ use serde::Deserialize;
 use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
 use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey, external_id};
-use serverv2_raft::{Cluster, next_poll};
+use serverv2_service::access::{self, TokenRejection};
+use serverv2_service::sockets::{HeldToken, Resume};
 use serverv2_stores::accounts::StoreError;
 use socketioxide::extract::SocketRef;
-use tokio::sync::watch;
 use tokio::time::timeout;
-use tracing::warn;
 
 use super::Gateway;
-use crate::auth::access::{self, TokenRejection};
 use crate::secret_id::Alias;
-use crate::sockets::counters::DisconnectReason;
-use crate::sockets::extended::Resume;
-use crate::sockets::sessions::LocalSessions;
-use crate::sockets::socket::{HeldToken, LocalSocket};
 use crate::sockets::traffic::Traffic;
 use crate::sockets::wire::{HandshakeAuth, HandshakeError};
 
-/// Time without contact with a majority after which a node disconnects token-authenticated sockets, because it may have
-/// missed revocations.
-const ISOLATION_TIMEOUT: Duration = Duration::from_secs(5);
-/// Interval between isolation checks.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Timeout for a linearizable read of the session to take over, after which the local state is used.
 const TAKEOVER_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of CONNECT attempts on one connection. The Socket.IO client library opens a new connection for each
@@ -129,18 +114,21 @@ impl Gateway {
         let handshake = Handshake::of(socket);
         let non_empty = |text: Option<String>| text.filter(|text| !text.is_empty());
         let player = non_empty(handshake.player_id).ok_or(HandshakeError::PlayerIdRequired)?;
-        let alias = Alias::find(&self.cluster, &player).await;
+        let alias = Alias::find(&self.service.cluster, &player).await;
         let alias = alias.map_err(|_| HandshakeError::AuthenticationError)?;
         let player: PlayerId = match alias {
             Some(alias) => alias.player,
             None => player.parse().map_err(|_| HandshakeError::PlayerNotFound)?,
         };
         let text = auth.token().or_else(|| non_empty(handshake.token));
-        let (account, is_stand_in) = match self.accounts.player_for_auth(player).await {
+        let (account, is_stand_in) = match self.service.accounts.player_for_auth(player).await {
             Ok(account) => (account, false),
             Err(error) => {
-                let seated =
-                    self.cluster.read(|it, records| it.seated_account(records, player)).value;
+                let seated = self
+                    .service
+                    .cluster
+                    .read(|it, records| it.seated_account(records, player))
+                    .value;
                 let has_proof = text.is_some() || alias.is_some();
                 let seated = seated.filter(|_| error == StoreError::NoDatabase && has_proof);
                 (Some(seated.ok_or(HandshakeError::AuthenticationError)?), true)
@@ -150,12 +138,17 @@ impl Gateway {
         let has_token = text.is_some();
         // A stand-in does not say whether its player is registered.
         let needs_token = (is_stand_in && has_token)
-            || access::needs_token(&self.cluster, &account, self.settings.guests, alias.is_some());
+            || access::needs_token(
+                &self.service.cluster,
+                &account,
+                self.settings.guests,
+                alias.is_some(),
+            );
         let token = if needs_token {
             let text = text.ok_or(HandshakeError::TokenRequired)?;
             let claims = access::accept_shared(
                 &self.tokens,
-                &self.cluster,
+                &self.service.cluster,
                 self.blacklist.as_deref(),
                 &text,
             )
@@ -168,7 +161,8 @@ impl Gateway {
         } else {
             None
         };
-        let is_linked = || self.cluster.read(|_, it| external_id(it, player).is_some()).value;
+        let is_linked =
+            || self.service.cluster.read(|_, it| external_id(it, player).is_some()).value;
         if !is_stand_in && !account.is_registered() && !is_linked() {
             if self.settings.guests == GuestAuth::Off {
                 return Err(HandshakeError::GuestsDisabled);
@@ -195,9 +189,9 @@ impl Gateway {
             (is_proven || address.is_some() && address == held_from).then_some(key)
         };
         // The battle may just have started on another node.
-        match timeout(TAKEOVER_READ_TIMEOUT, self.cluster.read_linearizable(find)).await {
+        match timeout(TAKEOVER_READ_TIMEOUT, self.service.cluster.read_linearizable(find)).await {
             Ok(Ok(found)) => found.value,
-            Ok(Err(_)) | Err(_) => self.cluster.read(find).value,
+            Ok(Err(_)) | Err(_) => self.service.cluster.read(find).value,
         }
     }
 
@@ -211,25 +205,12 @@ impl Gateway {
         let is_free = |machine: &Machine, _: &dyn Records| {
             machine.last_socket(session).is_none_or(|it| own.split(',').any(|id| id == it.as_str()))
         };
-        match timeout(TAKEOVER_READ_TIMEOUT, self.cluster.read_linearizable(is_free)).await {
+        match timeout(TAKEOVER_READ_TIMEOUT, self.service.cluster.read_linearizable(is_free)).await
+        {
             Ok(Ok(is_free)) if is_free.value => Ok(()),
             Ok(Ok(_)) => Err(HandshakeError::Replaced),
             Ok(Err(_)) | Err(_) => Err(HandshakeError::AuthenticationError),
         }
-    }
-
-    /// Rechecks the token of a socket that is now in the session table. If the check fails, disconnects the socket and
-    /// returns `false`.
-    pub(super) fn recheck_token(&self, socket: &LocalSocket) -> bool {
-        let Some(token) = socket.token else { return true };
-        match access::check_still_valid(&self.cluster, token.id) {
-            Ok(()) => return true,
-            Err(TokenRejection::Stale) => socket.disconnect(DisconnectReason::Isolated),
-            Err(TokenRejection::Revoked | TokenRejection::Invalid) => {
-                socket.dismiss(DisconnectReason::Revoked);
-            }
-        }
-        false
     }
 }
 
@@ -240,28 +221,5 @@ impl From<TokenRejection> for HandshakeError {
             TokenRejection::Revoked => Self::TokenBlacklisted,
             TokenRejection::Stale => Self::AuthenticationError,
         }
-    }
-}
-
-/// Disconnects all token-authenticated sockets once this node has been isolated for too long. Runs until the dispatcher
-/// stops and drops the sender of `delivered`.
-pub(super) async fn watch_isolation(
-    cluster: Cluster,
-    sessions: Arc<LocalSessions>,
-    delivered: watch::Receiver<u64>,
-) {
-    while delivered.has_changed().is_ok() {
-        next_poll(CHECK_INTERVAL).await;
-        if cluster.staleness().is_none_or(|age| age <= ISOLATION_TIMEOUT) {
-            continue;
-        }
-        let sockets = sessions.with_token(|_| true);
-        if !sockets.is_empty() {
-            warn!(
-                sockets = sockets.len(),
-                "cannot reach a majority: disconnecting token-authenticated sockets"
-            );
-        }
-        sockets.iter().for_each(|socket| socket.disconnect(DisconnectReason::Isolated));
     }
 }

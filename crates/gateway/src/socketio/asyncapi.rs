@@ -17,11 +17,10 @@ use serverv2_battle::arcadia::schema::{self, SelectionForm, TeamForm, WrappedFor
 use serverv2_battle::arcadia::view::BattleView;
 use serverv2_battle::engine::{TimerConfig, TimerState};
 use serverv2_battle::schema::NanoIdText;
+use serverv2_service::rematches::RematchOffers;
 use utoipa::ToSchema;
 
-use crate::sockets::extended::{
-    BattleDetails, MissedMessages, RematchOffers, SessionClosing, SessionOpened,
-};
+use crate::sockets::extended::{BattleDetails, MissedMessages, SessionClosing, SessionOpened};
 use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo};
 use crate::sockets::wire::{
     BattleReconnect, HandshakeError, MatchSuccess, OpponentDisconnected, OpponentReconnected,
@@ -58,7 +57,7 @@ fn event_doc(event: Event) -> EventDoc {
                 "required": ["roomId"],
                 "properties": {"roomId": schema_ref::<NanoIdText>()},
             })),
-            Some(status(super::rematches::DECLINED)),
+            Some(status(Status::DECLINED)),
             &[],
         ),
         Event::CancelMatchmaking => (None, Some(status(Status::CANCELED)), &[]),
@@ -156,7 +155,7 @@ fn push_schema(push: Push) -> Option<Value> {
         Push::OpponentReconnected => Some(schema_ref::<OpponentReconnected>()),
         Push::RateLimitWarning => Some(schema_ref::<RateLimitWarning>()),
         Push::MatchmakingError => {
-            Some(error(&[Event::JoinMatchmaking.error_code(), super::rematches::DECLINED_CODE]))
+            Some(error(&[Event::JoinMatchmaking.error_code(), "REMATCH_DECLINED"]))
         }
         Push::RematchOffers => Some(schema_ref::<RematchOffers>()),
         Push::PrivateRoomEvent => Some(schema_ref::<PrivateRoomEvent<'static>>()),

@@ -5,41 +5,36 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use serverv2_base::language::Language;
-use serverv2_machine::{Ban, CloseSession, OpenSession, Player, Rejection, SessionId, SessionKey};
-use serverv2_raft::{ProposeError, log_limited};
+use serverv2_machine::{Ban, Player, SessionId, SessionKey};
+use serverv2_service::bans;
+use serverv2_service::connections::OpenError;
+use serverv2_service::sessions::PendingSession;
+use serverv2_service::sockets::{Client, ClientState, DisconnectReason, Socket as _};
 use socketioxide::SocketIo;
 use socketioxide::extract::{SocketRef, TryData};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
-use tracing::debug;
 
 use super::Gateway;
 use super::admission::{Identity, Origin, is_extended, resume, seats_shown};
 use super::inbox::{InboundEvent, Inbox, InboxSender};
 use super::receive::subscribe;
-use crate::auth::bans;
-use crate::sockets::counters::DisconnectReason;
 use crate::sockets::extended::SessionClosing;
 use crate::sockets::rate_limiter::RateSubject;
-use crate::sockets::sessions::PendingSession;
-use crate::sockets::socket::{AdmittedClient, LocalSocket, Responder};
+use crate::sockets::responder::Responder;
+use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::{HandshakeAuth, HandshakeError, unavailable_error};
 
-/// How long `OpenSession` is retried before the socket is disconnected.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Rate limit cost of a handshake for its IP address, in events. A handshake causes two Raft log entries.
 const HANDSHAKE_TOKENS: f64 = 5.0;
-/// Delay between retries.
-const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// A socket that has been admitted but whose connection is not yet confirmed.
 struct AdmittedSocket {
     account: Player,
-    client: AdmittedClient,
+    client: (Client, Language),
     inbox: Inbox,
     closed: CancellationToken,
     arrival: PendingSession,
@@ -52,7 +47,8 @@ struct ActiveSocket {
     account: Box<Player>,
     inbox: Inbox,
     closed: CancellationToken,
-    permit: OwnedSemaphorePermit,
+    /// Held until the session is closed.
+    _permit: OwnedSemaphorePermit,
     /// Whether the session is open, so that events are handled.
     is_session_open: bool,
 }
@@ -147,12 +143,12 @@ impl Gateway {
             // Clients retry after this error, and give up after any other.
             return Err(invalid());
         }
-        if let Some(ban) = bans::find(&self.cluster, None, address) {
+        if let Some(ban) = bans::find(&self.service.cluster, None, address) {
             return Err(banned(ban));
         }
         let Identity { account, session: requested_id, token, alias, takes_over } =
             self.identify(socket, auth).await?;
-        if let Some(ban) = bans::find(&self.cluster, Some(account.id), None) {
+        if let Some(ban) = bans::find(&self.service.cluster, Some(account.id), None) {
             return Err(banned(ban));
         }
         let session = match &requested_id {
@@ -177,18 +173,26 @@ impl Gateway {
             address.map_or_else(|| Arc::from("unknown"), |address| address.to_string().into());
         let admitted = AdmittedSocket {
             account,
-            arrival: self.sessions.register_pending(&session),
-            client: AdmittedClient {
-                session,
-                address,
-                client_chose_id: requested_id.is_some() || is_extended,
-                token,
-                alias,
-                language: Language::from_query(socket.req_parts().uri.query()),
-                is_extended,
-                seats_shown: seats_shown(socket),
-                resume: is_extended.then(|| resume(socket, &self.cluster)).flatten(),
-            },
+            arrival: self.service.sessions.register_pending(&session),
+            client: (
+                Client {
+                    id: socket
+                        .id
+                        .to_string()
+                        .parse()
+                        .expect("the library's ids are short and printable"),
+                    session,
+                    address,
+                    client_chose_id: requested_id.is_some() || is_extended,
+                    token,
+                    secret: alias.map(|it| it.secret),
+                    is_extended,
+                    seats_shown: seats_shown(socket),
+                    resume: is_extended.then(|| resume(socket, &self.service.cluster)).flatten(),
+                    state: ClientState::default(),
+                },
+                Language::from_query(socket.req_parts().uri.query()),
+            ),
             inbox,
             closed: inlet.closed.clone(),
             permit,
@@ -205,7 +209,7 @@ impl Gateway {
             Box::pin(self.handle(&active.socket, inbound)).await;
         }
         active.closed.cancelled().await;
-        Box::pin(self.finish_socket(active)).await;
+        Box::pin(self.service.disconnected(&active.socket, &active.account)).await;
     }
 
     /// Registers a confirmed connection and opens its session.
@@ -217,16 +221,19 @@ impl Gateway {
         let AdmittedSocket { account, client, mut inbox, closed, arrival, permit } = admitted;
         let disconnector = self.disconnector.clone();
         let socket = Arc::new(LocalSocket::new(io, client, traffic, disconnector, closed.clone()));
-        self.sessions.connected(&socket);
         self.heartbeat.register(&socket);
         let mut first = None;
-        let open =
-            async { self.recheck_token(&socket) && self.open_session(&socket, &account).await };
         let opened = tokio::select! {
-            opened = open => opened,
+            // First, so that the socket is registered at once.
+            biased;
+            opened = self.service.connected(socket.clone(), &account) => opened,
             never = reject_expired(&socket, &mut inbox, &mut first) => match never {},
         };
         drop(arrival);
+        if opened == Err(OpenError::PlayerLimit) {
+            self.counters.handshake_invalid();
+        }
+        let opened = opened.is_ok();
         if opened {
             if let Some(inbound) = first {
                 self.handle(&socket, inbound).await;
@@ -239,112 +246,9 @@ impl Gateway {
             account: Box::new(account),
             inbox,
             closed,
-            permit,
+            _permit: permit,
             is_session_open: opened,
         })
-    }
-
-    /// Cleans up after the connection has closed.
-    async fn finish_socket(&self, active: ActiveSocket) {
-        let ActiveSocket { socket, account, permit, .. } = active;
-        self.sessions.disconnected(&socket);
-        // Wait for a newer socket of the same session, at most as long as opening its session can take.
-        let _ =
-            tokio::time::timeout(OPEN_TIMEOUT, self.sessions.wait_for_takeover(&socket.session))
-                .await;
-        if !self.is_stopping() {
-            self.hand_over_session(&socket, &account).await;
-            self.close_session(&socket).await;
-        }
-        drop(permit);
-    }
-
-    /// Commits `OpenSession`. It is idempotent, so it is retried if the outcome is unknown.
-    async fn open_session(&self, socket: &LocalSocket, account: &Player) -> bool {
-        let open = OpenSession {
-            session: socket.session.clone(),
-            socket: socket.id.clone(),
-            address: socket.address.clone(),
-            client_chose_id: socket.client_chose_id,
-            authenticated: socket.is_proven(),
-        };
-        let command = self.accounts.open_session_command(open, account);
-        let tries = tokio::time::timeout(OPEN_TIMEOUT, async {
-            loop {
-                match self.commit_and_deliver(command.clone()).await {
-                    // The session may already be closed again, unnoticed because of a gap in the effect feed.
-                    Ok(()) => return self.has_session(socket),
-                    // This process was marked dead and is rejoining under its next incarnation, which may not be known
-                    // yet.
-                    Err(ProposeError::Rejected(
-                        Rejection::StaleIncarnation | Rejection::NodeUnknown,
-                    )) => {
-                        tokio::time::sleep(RETRY_DELAY).await;
-                    }
-                    Err(ProposeError::Rejected(rejection)) => {
-                        debug!(session = %socket.session, %rejection, "OpenSession was rejected");
-                        let sessions = self.cluster.read(|machine, _| machine.session_count());
-                        // Below the cluster's limit, it is the player's own.
-                        if rejection == Rejection::SessionsFull
-                            && sessions.value < serverv2_machine::limits::SESSIONS_MAX
-                        {
-                            self.counters.handshake_invalid();
-                        }
-                        return false;
-                    }
-                    Err(ProposeError::Stopped) => return false,
-                    Err(_) => tokio::time::sleep(RETRY_DELAY).await,
-                }
-            }
-        });
-        tries.await.unwrap_or(false)
-    }
-
-    fn has_session(&self, socket: &LocalSocket) -> bool {
-        self.cluster.read(|machine, _| machine.session(&socket.session).is_some()).value
-    }
-
-    /// Hands the session to this node's newest remaining socket before closing it. The state machine normally does that
-    /// itself, but it does not track older sockets if there are many.
-    async fn hand_over_session(&self, socket: &LocalSocket, account: &Player) {
-        let is_last = self.cluster.read(|machine, _| {
-            let session = machine.session(&socket.session);
-            session.is_some_and(|known| *known.socket == socket.id && known.older_sockets == 0)
-        });
-        if !is_last.value {
-            return;
-        }
-        while let Some(next) = self.sessions.newest(&socket.session) {
-            let is_open = self.open_session(&next, account).await;
-            if !is_open || !next.is_closed() {
-                return;
-            }
-            // That socket's own `CloseSession` may have been committed before it was reopened.
-            self.close_session(&next).await;
-        }
-    }
-
-    /// Commits `CloseSession`, retrying as needed. Otherwise the session would stay open for the life of this process.
-    async fn close_session(&self, socket: &LocalSocket) {
-        let command = CloseSession {
-            session: socket.session.clone(),
-            socket: socket.id.clone(),
-            grace_ms: self.settings.grace_ms,
-        };
-        loop {
-            match self.cluster.propose(command.clone(), None).await {
-                Ok(_)
-                | Err(ProposeError::Stopped)
-                // The session belonged to this process's previous incarnation and is already closed.
-                | Err(ProposeError::Rejected(Rejection::StaleIncarnation)) => return,
-                // This node has too many outstanding replies. The session must still be closed.
-                Err(ProposeError::Rejected(rejection)) => {
-                    log_limited!(warn, rejection; session = %socket.session, %rejection, "retrying CloseSession");
-                    tokio::time::sleep(RETRY_DELAY).await;
-                }
-                Err(_) => tokio::time::sleep(RETRY_DELAY).await,
-            }
-        }
     }
 }
 

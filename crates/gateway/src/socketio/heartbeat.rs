@@ -12,10 +12,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serverv2_base::events::Push;
 use serverv2_raft::Cluster;
+use serverv2_service::sockets::{DisconnectReason, Socket as _};
 use tokio::time::{Instant, sleep_until};
 
 use super::state::server_state;
-use crate::sockets::counters::DisconnectReason;
 use crate::sockets::socket::LocalSocket;
 
 /// Heartbeat interval.

@@ -13,12 +13,12 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serverv2_base::events::Event;
 use serverv2_machine::PlayerId;
+use serverv2_service::COMMIT_TIMEOUT;
 use socketioxide::extract::AckSender;
 use socketioxide::handler::Value;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::COMMIT_TIMEOUT;
 use crate::sockets::rate_limiter::{
     EventRate, RateDecision, RateLimiter, RateLimiters, RateSubject, SharedRateLimiter,
 };

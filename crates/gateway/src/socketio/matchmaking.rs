@@ -1,231 +1,108 @@
-//! `joinMatchmaking` and `cancelMatchmaking` (docs/protocol §3.5.2, 3.5.3, 4).
-//!
-//! A ticket or battle is *inherited* if the session got it on an earlier socket, before a reconnect.
+//! Handlers for the events that ask for an opponent: `joinMatchmaking` and its rematches (docs/protocol §3.5.2, 3.15), and
+//! the events of correspondence battles (§3.14).
 
-use std::sync::Arc;
-use std::time::Duration;
-
+use serde::Deserialize as _;
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
-use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
-use serverv2_battle::engine::TeamRejection;
-use serverv2_machine::{
-    AbandonBattle, Abandoned, Added, Command, Input, JoinChecked, JoinQueue, LeaveQueue, Machine,
-    PrivateRoomRejection, Rejection, Rematch, RoomId, RuleSetChoice, RuleSetId, SessionKey,
-    SocketId,
-};
-use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout_at};
-use tracing::debug;
+use serverv2_battle::admission::SubmittedTeam;
+use serverv2_machine::{NanoId, PackRef, Rejection, RoomId};
+use serverv2_service::correspondence::WantedBattle;
+use serverv2_service::matchmaking::WantedQueue;
+use serverv2_service::{Error, Responder as _};
 
-use super::arguments::whole_team;
-use super::dispatcher::ProposalFailure;
-use super::terms::ResolvedTerms;
-use super::{EventRequest, Gateway, OnOutcome, rematches};
-use crate::sockets::socket::{LocalSocket, Responder};
-use crate::sockets::wire::{AckError, Status, unavailable_error};
-
-/// How long to wait for an abandoned battle to end before creating the ticket anyway.
-const ABANDON_TIMEOUT: Duration = Duration::from_secs(3);
+use super::arguments::{REMATCH_OF, whole_team};
+use super::{EventRequest, Gateway, count};
+use crate::sockets::correspondence::Correspondence;
+use crate::sockets::wire::Status;
 
 impl Gateway {
-    pub(super) async fn join_matchmaking(&self, mut req: EventRequest) {
-        let Some(active) = self.active_pack().await else {
-            return req.responder.reject(unavailable_error(Event::JoinMatchmaking));
-        };
-        let rematch = match self.wanted_rematch(&req).await {
-            Ok(rematch) => rematch,
-            // The offer that the client repeats after a reconnect has been accepted meanwhile.
-            Err(_)
-                if !req.socket.has_queued() && self.is_matched_by_inherited_ticket(&req.socket) =>
-            {
-                return req.responder.success(Status::QUEUED);
-            }
-            Err(error) => return self.reject(req, error).await,
-        };
-        let payload = req.payload();
-        let rule_set_id = payload.get("ruleSetId").and_then(Json::as_str);
-        let rule_sets = active.engine.rule_sets();
-        let choice = rule_sets.choice(rule_set_id, is_wrapped(payload));
-        // The client's own choice stays if it means the same rule set, because it also selects the built-in clocks.
-        let is_chosen =
-            |id: &RuleSetId| rule_sets.resolve(&choice).is_ok_and(|it| it.queue().rule_set == *id);
-        let choice = match &rematch {
-            Some(Rematch { rule_set, .. }) if !is_chosen(rule_set) => {
-                RuleSetChoice::Named(rule_set.clone())
-            }
-            _ => choice,
-        };
-        let raw_team = active.pack.is_scripted().then(|| whole_team(req.raw.text())).flatten();
-        let candidate =
-            SubmittedTeam::queued(req.socket.session.player, req.payload.take(), raw_team);
-        let terms = match active.resolve(choice) {
-            Ok(terms) => terms.with_rematch(rematch.as_ref()),
-            Err(error) => return req.responder.error(error.to_string()),
-        };
-        let team = match terms.admit(candidate, TeamPurpose::Battle).await {
-            Ok(team) => team,
-            Err(TeamRejection::Unchecked) => {
-                return ack_failure(req.responder, &ProposalFailure::Unavailable);
-            }
-            Err(error) => return req.responder.error(error.to_string()),
-        };
-        if active.pack.is_scripted() {
-            self.renew_deadline(&mut req);
-        }
-        let socket = &req.socket;
-        if terms.clocks().is_correspondence() {
-            let text = "This rule set is played by correspondence: use requestCorrespondence.";
-            return req.responder.error(text);
-        }
-        if let Err(text) = socket.check_range(terms.seats()) {
-            return req.responder.error(text);
-        }
-        if !socket.record_queued() && self.is_matched_by_inherited_ticket(socket) {
-            return req.responder.success(Status::QUEUED);
-        }
-        self.abandon_inherited_battle(socket, req.deadline).await;
-        let sender = (socket.session.clone(), socket.id.clone());
-        let join = self.join_checked(sender, &terms, team).await;
-        let command = JoinChecked { rematch_of: Added(rematch.map(|it| it.of)), ..join }.into();
-        let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
-            Ok(_) => responder.success(Status::QUEUED),
-            Err(failure) => ack_failure(responder, &failure),
-        });
-        self.commit(command, req, on_outcome).await;
-    }
-
-    /// Builds the command that queues a team, which was admitted for these terms.
-    pub(super) async fn join_checked(
+    /// `text` is the event as it was received.
+    pub(super) async fn join_matchmaking(
         &self,
-        (session, socket): (SessionKey, SocketId),
-        terms: &ResolvedTerms<'_>,
-        team: Arc<str>,
-    ) -> JoinChecked {
-        let (queue, clocks) = (terms.rule_set.queue(), terms.clocks());
-        let known = self.reports.ratings.stored_rating(session.player, &queue.rule_set).await;
-        let join = JoinQueue { session, socket, team, clocks };
-        let (pack, choice) = (terms.active.pack.clone(), terms.choice.clone());
-        JoinChecked { join, queue, known, pack, choice, rematch_of: Added(None) }
-    }
-
-    /// Whether the session was matched and has not responded yet. A client that joins again after reconnecting races
-    /// with the ticket that it still had, and does not want a second battle.
-    fn is_matched_by_inherited_ticket(&self, socket: &LocalSocket) -> bool {
-        let is_matched = |machine: &Machine| {
-            let (id, seat) = machine.live_seat_of(&socket.session)?;
-            let room = machine.room(id)?;
-            let is_own = |input: &Input| matches!(*input, Input::Ready(by) | Input::Surrender(by) if by == seat);
-            let has_responded = room.inputs.iter().any(|numbered| is_own(&numbered.input));
-            let is_open = room.seats.iter().all(|seat| !seat.gone);
-            Some(is_open && !has_responded && !room.is_private() && !room.seat(seat).bound)
+        req: EventRequest,
+        payload: Option<Json>,
+        text: &str,
+    ) {
+        let (fields, player) = (payload.as_ref().unwrap_or(&Json::Null), req.socket.session.player);
+        let rematch_of = match rematch_of(fields) {
+            Ok(of) => of,
+            Err(error) => return req.responder.fail(&error),
         };
-        self.cluster.read(|machine, _| is_matched(machine)).value == Some(true)
+        let rule_set = fields["ruleSetId"].as_str().map(str::to_owned);
+        let wanted = WantedQueue { rule_set, knows_rule_sets: is_wrapped(fields), rematch_of };
+        let team = |pack: &PackRef| {
+            SubmittedTeam::queued(
+                player,
+                payload,
+                pack.is_scripted().then(|| whole_team(text)).flatten(),
+            )
+        };
+        if let Some(matched) = self.service.join_queue(req, wanted, team).await {
+            matched.responder.success(Status::QUEUED);
+        }
     }
 
-    /// Removes a ticket from before a reconnect. A page that was reloaded does not know about it, and could not cancel
-    /// it to enter a private room.
-    pub(super) async fn drop_inherited_ticket(&self, req: &EventRequest) {
-        let session = req.socket.session.clone();
-        if !req.socket.has_queued()
-            && self.cluster.read(|machine, _| machine.ticket(&session).is_some()).value
-        {
-            // If this fails, the next command is rejected because of the ticket.
-            let leaving = self.cluster.propose(LeaveQueue { session: session.clone() }, None);
-            if let Ok(Ok(_)) = timeout_at(req.deadline, leaving).await
-                && self.cluster.read(|machine, _| machine.live_seat_of(&session).is_none()).value
-            {
-                req.socket.stop_search();
+    pub(super) async fn decline_rematch(&self, req: EventRequest, payload: &Json) {
+        match RoomId::deserialize(&payload["roomId"]) {
+            Ok(of) => self.service.decline_rematch(req, of).await,
+            Err(_) => req.responder.error("INVALID_PAYLOAD"),
+        }
+    }
+
+    pub(super) async fn handle_correspondence_event(&self, req: EventRequest, payload: &Json) {
+        let games = match self.service.correspondence(&req) {
+            Ok(games) => games,
+            Err(error) => return req.responder.fail(&error),
+        };
+        let committed = match req.responder.event() {
+            Event::RequestCorrespondence => {
+                async { games.request(wanted_battle(payload)?).await }.await
             }
-        }
-    }
-
-    /// Abandons a battle that the session inherited but does not know about, so that `BATTLE_END` and `roomClosed` are
-    /// sent before the ticket is created. Does nothing for other sessions.
-    async fn abandon_inherited_battle(&self, socket: &LocalSocket, deadline: Instant) {
-        let player = socket.session.player;
-        if !self.cluster.read(|machine, _| machine.has_live_seat(player)).value {
-            return;
-        }
-        let command = AbandonBattle { session: socket.session.clone(), socket: socket.id.clone() };
-        let abandoning = timeout_at(deadline, self.cluster.propose(command, None));
-        // If this is rejected or times out, proceed: the join has its own checks.
-        if let Ok(Ok(committed)) = abandoning.await
-            && let Abandoned { room: Some(room) } = committed.reply
-        {
-            // On timeout, the ticket waits in the queue until the seat is free.
-            let wait_until = deadline.min(Instant::now() + ABANDON_TIMEOUT);
-            let _ = timeout_at(wait_until, self.wait_for_room_closed(room)).await;
-        }
-    }
-
-    /// Waits until the room's end is committed and all local sockets have been notified.
-    async fn wait_for_room_closed(&self, room: RoomId) {
-        let mut delivered = self.delivered.clone();
-        while self
-            .cluster
-            .read(|machine, _| machine.room(room).is_some_and(|room| room.is_live()))
-            .value
-        {
-            if delivered.changed().await.is_err() {
-                return;
+            Event::CancelCorrespondence => match NanoId::deserialize(&payload["ticketId"]) {
+                Ok(ticket) => games.cancel(ticket).await,
+                Err(_) => return req.responder.error("INVALID_PAYLOAD"),
+            },
+            Event::OpenBattle => match RoomId::deserialize(&payload["roomId"]) {
+                Ok(room) => games.open(room).await,
+                Err(_) => Err(Error::Rejected(Rejection::RoomUnknown)),
+            },
+            Event::CloseBattle => {
+                let closed = games.close().await;
+                return req.responder.answer(closed.map(|()| Status::new("CLOSED")));
             }
+            _ => {
+                let (cluster, player) = (&self.service.cluster, req.socket.session.player);
+                let list = cluster.read_linearizable(|machine, records| {
+                    Correspondence::of(machine, records, player, cluster.log_time())
+                });
+                return req.responder.answer(list.await.map(|it| it.value).map_err(Error::from));
+            }
+        };
+        match committed {
+            Ok(reply) => req.responder.committed(&reply),
+            Err(error) => self.reject(req, error).await,
         }
-        let (done_tx, done_rx) = oneshot::channel();
-        self.host.with_replica(room, move |_| {
-            let _ = done_tx.send(());
-        });
-        let _ = done_rx.await;
     }
+}
 
-    pub(super) async fn cancel_matchmaking(&self, req: EventRequest) {
-        let command = LeaveQueue { session: req.socket.session.clone() };
-        let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
-            Ok(_) => responder.success(Status::CANCELED),
-            Err(failure) => ack_failure(responder, &failure),
-        });
-        self.commit(Command::LeaveQueue(command), req, on_outcome).await;
-    }
+fn wanted_battle(payload: &Json) -> Result<WantedBattle<'_>, Error> {
+    Ok(WantedBattle {
+        rematch_of: rematch_of(payload)?,
+        invitation: payload["invitation"].as_str(),
+        invites: payload["invite"] == true,
+        rule_set: payload["ruleSetId"].as_str(),
+        team: &payload["team"],
+        seats: count(&payload["seats"]),
+        options: &payload["options"],
+    })
+}
+
+fn rematch_of(payload: &Json) -> Result<Option<RoomId>, Error> {
+    Option::deserialize(&payload[REMATCH_OF])
+        .map_err(|_| Error::Rejected(Rejection::RematchUnavailable))
 }
 
 /// Whether the payload of `joinMatchmaking` has the form that newer clients send (docs/protocol §10.1).
 pub(super) fn is_wrapped(payload: &Json) -> bool {
     payload.get("playerSchema").is_some()
-}
-
-fn ack_failure(responder: Responder, failure: &ProposalFailure) {
-    let event = responder.event();
-    match failure {
-        ProposalFailure::Unavailable => responder.reject(unavailable_error(event)),
-        ProposalFailure::Rejected(rejection) => responder.reject(rejection_ack(event, rejection)),
-    }
-}
-
-/// Maps a rejection to an error ack. The protocol has a single text for all failures to enqueue, so the actual cause is
-/// logged.
-fn rejection_ack(event: Event, rejection: &Rejection) -> AckError {
-    debug!(event = event.name(), %rejection, "refused");
-    match event {
-        Event::JoinMatchmaking if *rejection == PrivateRoomRejection::InAnotherRoom.into() => {
-            AckError::new("STATE_CONFLICT", "当前在私人房间中，请先离开房间")
-        }
-        _ if *rejection == Rejection::RematchUnavailable => rematches::unavailable(),
-        Event::JoinMatchmaking => unavailable_error(event),
-        _ => AckError::new(event.error_code(), rejection.code()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn all_enqueue_failures_use_the_protocol_error_text() {
-        for rejection in [Rejection::QueueFull, Rejection::NotConnected, Rejection::NoPack] {
-            let text =
-                serde_json::to_value(rejection_ack(Event::JoinMatchmaking, &rejection)).unwrap();
-            assert_eq!(text["code"], "VALIDATION_ERROR");
-            assert_eq!(text["details"], "Failed to add to matchmaking queue");
-        }
-    }
 }

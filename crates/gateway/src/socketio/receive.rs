@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use serverv2_base::events::{Event, Push};
+use serverv2_service::sockets::DisconnectReason;
 use socketioxide::adapter::LocalAdapter;
 use socketioxide::extract::{AckSender, Event as Name, SocketRef};
 use socketioxide::handler::{FromMessageParts as _, MessageHandler, Value};
 use socketioxide::socket::Socket;
 
 use super::inbox::{Admission, InboundEvent, InboxSender, RawEvent};
-use crate::sockets::counters::{DisconnectReason, SocketCounters};
+use crate::sockets::counters::SocketCounters;
 use crate::sockets::disconnector::Disconnector;
-use crate::sockets::socket::NO_ANIMATION;
+use crate::sockets::responder::NO_ANIMATION;
 use crate::sockets::wire::{AckError, Envelope, RateLimitWarning};
 
 /// The handler of all events of one socket. It runs synchronously in order of arrival. It is not a closure, because the

@@ -38,7 +38,7 @@ pub(super) async fn refuse_new_sessions(
     next: Next,
 ) -> Response {
     let query = request.uri().query().unwrap_or_default();
-    let is_refused = gateway.is_stopping()
+    let is_refused = gateway.service.is_stopping()
         && request.uri().path().starts_with("/socket.io")
         && !query.split('&').any(|pair| pair.starts_with("sid="));
     if is_refused {
@@ -47,7 +47,7 @@ pub(super) async fn refuse_new_sessions(
     let is_session = request.uri().path().starts_with("/socket.io");
     let response = next.run(request).await;
     // The session may be on the node to which a proxy sent the refused handshake. A 503 sends this request there too.
-    if is_session && gateway.is_stopping() && response.status() == StatusCode::BAD_REQUEST {
+    if is_session && gateway.service.is_stopping() && response.status() == StatusCode::BAD_REQUEST {
         return retry_later();
     }
     response

@@ -12,6 +12,7 @@ use serverv2_machine::{
     CorrespondenceRow, CorrespondenceView, LogTime, Machine, NanoId, PlayerId, Records, RoomId,
     SessionKey, WallTime,
 };
+use serverv2_service::correspondence::invitation_code;
 use utoipa::ToSchema;
 
 /// A player's correspondence battles, and their requests for more.
@@ -116,18 +117,6 @@ impl InvitedPlayer {
             .map(|it| Self { id: it.player, name: machine.display_name(records, it) })
             .collect()
     }
-}
-
-/// Returns the code with which a friend accepts an invitation.
-pub(crate) fn invitation_code(host: PlayerId, ticket: NanoId) -> String {
-    format!("{host}{ticket}")
-}
-
-/// Returns the away session that holds the invitation with this code.
-pub fn parse_invitation(code: &str) -> Option<SessionKey> {
-    let code = code.trim();
-    let (host, ticket) = code.split_at_checked(code.len() / 2)?;
-    Some(SessionKey::for_ticket(host.parse().ok()?, ticket.parse().ok()?, true))
 }
 
 impl Correspondence {

@@ -6,80 +6,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serverv2_base::events::Event;
+use serverv2_service::sockets::DisconnectReason;
 
 use super::wire::HandshakeError;
-
-/// The reason why the server disconnected a client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DisconnectReason {
-    /// It exceeded the rate limit for too long.
-    Flood,
-    /// Its outbound queue was full.
-    SlowReader,
-    /// It did not respond to the heartbeat.
-    HeartbeatTimeout,
-    /// Its session could not be opened in the Raft log.
-    NoSession,
-    /// Its session was lost when this node was marked dead.
-    MarkedDead,
-    /// Its token was revoked.
-    Revoked,
-    /// Its session was ended on request.
-    Ended,
-    /// This node cannot confirm that its token is still valid.
-    Isolated,
-    /// This node is shutting down.
-    Draining,
-    /// All of its player's sockets were disconnected on request.
-    Disconnected,
-}
-
-impl DisconnectReason {
-    const ALL: [Self; 10] = [
-        Self::Flood,
-        Self::SlowReader,
-        Self::HeartbeatTimeout,
-        Self::NoSession,
-        Self::MarkedDead,
-        Self::Revoked,
-        Self::Ended,
-        Self::Isolated,
-        Self::Draining,
-        Self::Disconnected,
-    ];
-
-    /// Returns the description for log lines.
-    pub(crate) fn text(self) -> &'static str {
-        match self {
-            Self::Flood => "exceeded the rate limit",
-            Self::SlowReader => "reads too slowly",
-            Self::HeartbeatTimeout => "did not respond to the heartbeat",
-            Self::NoSession => "its session could not be opened",
-            Self::MarkedDead => "this node was marked dead",
-            Self::Revoked => "its token was revoked",
-            Self::Ended => "its session was ended",
-            Self::Isolated => "its token cannot be validated",
-            Self::Draining => "this node is shutting down",
-            Self::Disconnected => "its player was disconnected on request",
-        }
-    }
-
-    /// Returns the metric label.
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Self::Flood => "flood",
-            Self::SlowReader => "slow_reader",
-            Self::HeartbeatTimeout => "silent",
-            Self::NoSession => "no_session",
-            Self::MarkedDead => "counted_out",
-            Self::Revoked => "revoked",
-            Self::Ended => "ended",
-            Self::Isolated => "isolated",
-            Self::Draining => "draining",
-            Self::Disconnected => "disconnected",
-        }
-    }
-}
 
 /// One counter per event. Arrays of this length have no `Default`.
 struct PerEvent([AtomicU64; Event::ALL.len()]);
@@ -98,8 +27,6 @@ pub struct SocketCounters {
     rejected: AtomicU64,
     handshake_rejected: [AtomicU64; HandshakeError::ALL.len()],
     handshakes_invalid: AtomicU64,
-    /// Players who did not reconnect to their battle in time, and players who did.
-    reconnected: [AtomicU64; 2],
 }
 
 impl SocketCounters {
@@ -132,16 +59,6 @@ impl SocketCounters {
     /// Counts a disconnected client.
     pub(crate) fn disconnected(&self, reason: DisconnectReason) {
         add(&self.disconnected[reason as usize]);
-    }
-
-    /// Counts a player who reconnected to a battle, or whose grace period expired.
-    pub(crate) fn reconnected(&self, in_time: bool) {
-        add(&self.reconnected[usize::from(in_time)]);
-    }
-
-    /// Returns the reconnect counts by outcome.
-    pub fn reconnects(&self) -> [(&'static str, u64); 2] {
-        [("too_late", get(&self.reconnected[0])), ("back", get(&self.reconnected[1]))]
     }
 
     /// Returns the received events by name, including rejected ones.

@@ -7,11 +7,12 @@
 
 use std::sync::Arc;
 
+use serverv2_service::sockets::DisconnectReason;
 use socketioxide::TransportType;
 use socketioxide::extract::SocketRef;
 use tokio::sync::mpsc;
 
-use super::counters::{DisconnectReason, SocketCounters};
+use super::counters::SocketCounters;
 use crate::net::Connection;
 
 /// Maximum number of polling sessions waiting to be closed. Further ones get a disconnect packet instead, and do not

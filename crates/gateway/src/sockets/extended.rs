@@ -1,14 +1,10 @@
 //! The wire types of the extended protocol (docs/protocol §3.13), which a client asks for in its handshake.
 
-use std::collections::BTreeSet;
-
-use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::replica::MissedMessage;
 use serverv2_battle::schema::NanoIdText;
-use serverv2_machine::{Ban, BattleSetup, Machine, PlayerId, Records, RoomId, Seats};
-use serverv2_raft::Cluster;
+use serverv2_machine::{Ban, BattleSetup, RoomId, Seats};
 use utoipa::ToSchema;
 
 use super::wire::Opponent;
@@ -33,59 +29,6 @@ pub(crate) struct SessionOpened<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) epoch: Option<String>,
-}
-
-/// Maximum number of offers in the list.
-const OFFERS_SHOWN: usize = 100;
-
-/// The rematches that other players offer.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct RematchOffers {
-    /// The oldest 100.
-    pub(crate) offers: Vec<RematchOffer>,
-}
-
-/// The offer of a rematch.
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct RematchOffer {
-    /// The battle that has ended, for `rematchOf` and `declineRematch`.
-    #[schema(value_type = NanoIdText)]
-    room_id: RoomId,
-    /// The rule set of both battles.
-    rule_set_id: String,
-    /// Whether it is accepted with `requestCorrespondence` instead of `joinMatchmaking`.
-    is_correspondence: bool,
-    /// The player who offers it.
-    #[schema(value_type = NanoIdText)]
-    player_id: PlayerId,
-    /// That player's name.
-    player_name: String,
-}
-
-impl RematchOffers {
-    /// Correspondence battles need a token.
-    pub(crate) fn to(
-        machine: &Machine,
-        records: &dyn Records,
-        player: PlayerId,
-        has_token: bool,
-    ) -> Self {
-        let mut battles = BTreeSet::new();
-        let offers = machine.rematch_offers(player).filter(|(author, rematch)| {
-            author.player != player
-                && (has_token || !rematch.is_correspondence)
-                && battles.insert(rematch.of)
-        });
-        let offers = offers.take(OFFERS_SHOWN).map(|(author, rematch)| RematchOffer {
-            room_id: rematch.of,
-            rule_set_id: rematch.rule_set.to_string(),
-            is_correspondence: rematch.is_correspondence,
-            player_id: author.player,
-            player_name: machine.display_name(records, author).to_string(),
-        });
-        Self { offers: offers.collect() }
-    }
 }
 
 /// The reason why a socket loses its session.
@@ -179,25 +122,4 @@ pub(crate) struct MissedMessages<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) lost: Option<u64>,
-}
-
-/// The handshake's `resume`: a battle, and the sequence id of its first message that the client lacks. The replica that
-/// first sends that battle takes them.
-pub(crate) struct Resume(pub(super) Mutex<Option<(RoomId, u64)>>);
-
-impl Resume {
-    /// Identifies the cluster's history. After a restore or a recovery, sequence ids are used again.
-    pub(crate) fn epoch(cluster: &Cluster) -> String {
-        format!("{:08x}", cluster.id().unwrap_or_default() & 0xffff_ffff)
-    }
-
-    /// Parses `true` or `<roomId>:<next>[:<epoch>]`. The messages of another epoch do not count.
-    pub(crate) fn parse(text: &str, cluster: &Cluster) -> Option<Self> {
-        let mut parts = text.splitn(3, ':');
-        let (room, next) =
-            (parts.next()?.parse().ok(), parts.next().and_then(|it| it.parse().ok()));
-        let is_current = parts.next().is_none_or(|it| it == Self::epoch(cluster));
-        let cursor = room.zip(next.map(|it| if is_current { it } else { 0 }));
-        (cursor.is_some() || text == "true").then(|| Self(Mutex::new(cursor)))
-    }
 }

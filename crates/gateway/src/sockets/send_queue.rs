@@ -19,6 +19,7 @@ use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use serverv2_base::events::Push;
 use serverv2_machine::{PlayerId, SocketId};
+use serverv2_service::sockets::DisconnectReason;
 use socketioxide::extract::{AckSender, SocketRef};
 use socketioxide::{SendError, SocketError, TransportType};
 use tokio::runtime::Handle;
@@ -27,7 +28,6 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info};
 
-use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
 use super::traffic::{Traffic, UNSENT_MESSAGES_MAX};
 use crate::secret_id::Alias;

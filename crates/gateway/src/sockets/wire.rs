@@ -100,6 +100,8 @@ impl Status {
     pub(crate) const QUEUED: Self = Self { status: "QUEUED" };
     /// There is no ticket, or it was removed.
     pub(crate) const CANCELED: Self = Self { status: "CANCELED" };
+    /// The rematch was declined.
+    pub(crate) const DECLINED: Self = Self { status: "DECLINED" };
     /// The player was marked ready.
     pub(crate) const READY: Self = Self { status: "READY" };
     /// The choice was stored.

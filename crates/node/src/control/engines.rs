@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_machine::{Machine, PacksView, Records, ReportId, ReportsView};
 use serverv2_rules::QUICKJS;
 
-use crate::rest::App;
+use crate::app::App;
 
 /// Time after which a page ends, so that a command can show its progress.
 const PAGE_TIME: Duration = Duration::from_secs(1);

@@ -19,9 +19,9 @@ use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 use serverv2_stores::credentials::generated_secret;
 
 use super::space;
+use crate::app::App;
 use crate::operator::{Operator, OperatorError};
 use crate::packs::{self, UploadProgress};
-use crate::rest::App;
 
 /// Time for which an activation waits for the database.
 const DATABASE_CHECK_TIMEOUT: Duration = Duration::from_secs(4);

@@ -9,7 +9,7 @@ use serverv2_machine::{DrainNode, NodeId};
 use serverv2_raft::{ChangeApplied, ChangeError, MembershipChange};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::rest::App;
+use crate::app::App;
 
 /// Time for the last players to reconnect elsewhere.
 const RECONNECT_TIME: Duration = Duration::from_secs(2);

@@ -21,9 +21,9 @@ use serverv2_stores::credentials::Role;
 use tokio_util::sync::CancellationToken;
 
 use super::{lifecycle, removal};
+use crate::app::App;
 use crate::operator::warnings::{NodeWarning, node_warnings};
 use crate::operator::{self, Operator, OperatorError, OperatorState};
-use crate::rest::App;
 
 /// Reason reported by a node that was removed from its cluster.
 const REMOVED_REASON: &str = "this node was permanently removed from its cluster. To reuse its host, start a node with an empty data directory \
@@ -146,7 +146,7 @@ fn node_state(app: &App) -> NodeState {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         state: app.readiness.now().0.name().to_owned(),
         leader: app.cluster.status().leader.map(|node| node.0),
-        sockets: app.gateway.socket_count(),
+        sockets: app.service.sessions.count(),
         waits_for: app.readiness.waits_for(),
     }
 }

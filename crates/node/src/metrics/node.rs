@@ -85,7 +85,8 @@ struct GatewaySample {
 impl NodeSample {
     /// Collects the values from the components.
     pub(super) fn take(sources: &MetricSources<'_>, failed_requests: u64) -> Self {
-        let (connections, gateway) = (sources.connections, sources.gateway);
+        let (connections, service, gateway) =
+            (sources.connections, sources.service, sources.gateway);
         let status = sources.cluster.status();
         let checked = sources.checks.result(sources.cluster.node());
         let is_fresh = sources.cluster.has_quorum();
@@ -105,8 +106,8 @@ impl NodeSample {
                 connections_max: connections.max(),
                 refused: connections.refused(),
                 stalled: connections.stalled(),
-                sockets: gateway.socket_count(),
-                sessions: gateway.sessions.sessions(),
+                sockets: service.sessions.count(),
+                sessions: service.sessions.sessions(),
                 events: gateway.counters.events().collect(),
                 events_refused: gateway.counters.events_rejected(),
                 disconnects: gateway.counters.disconnects().collect(),
@@ -114,11 +115,11 @@ impl NodeSample {
                 handshakes_invalid: gateway.counters.handshakes_invalid(),
                 http_refused: sources.rate_limited,
             },
-            replicas: gateway.host.replicas(),
+            replicas: service.host.replicas(),
             load: sources.balance.load(),
             rules: serverv2_rules::usage(),
-            replica_errors: gateway.host.errors(),
-            reconnects: gateway.counters.reconnects(),
+            replica_errors: service.host.errors(),
+            reconnects: service.reconnects(),
             last_backup: backups::last(&sources.settings.data_dir),
             disk: sources.cluster.disk_space(),
             settings_differing: checked.map_or(0, |it| it.differences.len()),

@@ -7,20 +7,22 @@ use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
 use serverv2_base::events::Push;
 use serverv2_gateway::announce::{AnnounceError, Announcement, NoticeReach, To};
-use serverv2_gateway::auth::bans::BanError;
 use serverv2_gateway::socketio::SessionClosing;
 use serverv2_machine::limits::{BAN_TEXT_BYTES_MAX, BLOCKS_MAX};
 use serverv2_machine::{
-    AccessChange, BlockPlayer, BlocksView, ChangeAccess, ErasuresView, GuestAccess, NodeId,
-    PlayerId, RatingsView, Rejection, ReportsView, RoomId,
+    AccessChange, BlockPlayer, BlocksView, ChangeAccess, GuestAccess, NodeId, PlayerId, Rejection,
+    RoomId,
 };
 use serverv2_raft::{MembershipChange, ProposeError};
+use serverv2_service::backend::AbortError;
+use serverv2_service::bans::BanError;
+use serverv2_service::erasure::Receipt;
 use tokio::time::{Instant, sleep};
 
 use super::players::resolve::{self, Reference, account, catch_up, is_connected, label};
 use super::{Operator, OperatorError, OperatorState};
-use crate::rest::backend::AbortError;
-use crate::rest::{self, App, Receipt, Recipient};
+use crate::app::App;
+use crate::export::{Recipient, export};
 
 /// Timeout for a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -215,7 +217,7 @@ pub(super) async fn export_data(
 ) -> Result<Response, OperatorError> {
     let player = account(&state.app, player).await?;
     let id = player.id;
-    let body = rest::export(state.app.clone(), player, Recipient::Operator).await?;
+    let body = export(state.app.clone(), player, Recipient::Operator).await?;
     state.record_action(by, format!("the data of player {id} was exported"));
     Ok(([(CONTENT_TYPE, "application/json")], body).into_response())
 }
@@ -227,7 +229,7 @@ pub(super) async fn erase(
     player: &str,
 ) -> Result<EraseResult, OperatorError> {
     let id = player_to_erase(&state.app, player).await?;
-    let receipt = rest::erase(&state.app, id).await?;
+    let receipt = state.app.service.erase(id).await?;
     let battles = match receipt.battles {
         0 => String::new(),
         1 => "; one battle stays in an opponent's list, without a name".to_owned(),
@@ -241,29 +243,13 @@ pub(super) async fn erase(
 /// Resolves the player to erase. An id needs no account if the cluster has data about it, as after an interrupted
 /// erasure or a restore. An erasure by id also starts while the database is down, so that the player is locked out.
 async fn player_to_erase(app: &App, text: &str) -> Result<PlayerId, OperatorError> {
-    let error = match resolve::player(app, text, |id| has_data(app, id)).await {
+    let error = match resolve::player(app, text, |id| app.service.has_data(id)).await {
         Ok(player) => return Ok(player.id),
         Err(error) => error,
     };
     let is_database_down = error.retryable && app.reports.database.is_some();
     let Reference { id, name } = Reference::parse(text);
-    id.filter(|id| is_database_down && (name.is_none() || has_data(app, *id))).ok_or(error)
-}
-
-/// Returns whether the state machine has anything that an erasure of this player would remove.
-fn has_data(app: &App, player: PlayerId) -> bool {
-    let read = app.cluster.read(|machine, records| {
-        let reports = ReportsView::new(records);
-        machine.sessions_of(player).next().is_some()
-            || machine.logins_of(records, player).next().is_some()
-            || machine.live_rooms_of(player).next().is_some()
-            || ErasuresView::new(records).pending_of(player).is_some()
-            || reports.count_of(player) > 0
-            || reports.has_unwritten(player)
-            || !RatingsView::new(records).for_player(player).is_empty()
-            || !BlocksView::new(records).list(player).is_empty()
-    });
-    read.value && !player.is_erased()
+    id.filter(|id| is_database_down && (name.is_none() || app.service.has_data(*id))).ok_or(error)
 }
 
 /// Aborts a battle without a winner.
@@ -274,7 +260,7 @@ pub(super) async fn close(
 ) -> Result<ActionResult, OperatorError> {
     let unknown = || OperatorError::not_found("ROOM_UNKNOWN", format!("there is no room {id}"));
     let room: RoomId = id.parse().map_err(|_| unknown())?;
-    rest::backend::abort(&state.app, room).await.map_err(|error| match error {
+    state.app.service.abort_battle(room).await.map_err(|error| match error {
         AbortError::Unknown => unknown(),
         AbortError::Over => {
             OperatorError::new("BATTLE_OVER", format!("the battle in room {id} has ended"))

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serverv2_gateway::auth::bans::{self, BanError, BanRequest, BanRow, Bans};
 use serverv2_machine::{BanTarget, Network, PlayerId};
+use serverv2_service::bans::{self, BanError, BanRequest, BanRow, Bans};
 
 use super::actions::ActionResult;
 use super::players::resolve;
 use super::{Operator, OperatorError, OperatorState, ROWS_MAX};
-use crate::rest::App;
+use crate::app::App;
 
 /// Either a player, by id or unique name, or a network.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

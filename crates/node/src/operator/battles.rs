@@ -10,7 +10,7 @@ use serverv2_machine::ReportId;
 use serverv2_stores::reports::{Listing, Report, ReportMetadata, ReportSeat, ReportSide};
 
 use super::{ListQuery, OperatorError};
-use crate::rest::App;
+use crate::app::App;
 
 /// A page of battles, newest first.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -15,7 +15,7 @@ use serverv2_stores::credentials::{ConsoleToken, Role};
 use sha2::{Digest as _, Sha256};
 
 use super::{ActionResult, JsonResult, Operator, OperatorError, OperatorState};
-use crate::rest::App;
+use crate::app::App;
 
 /// Maximum lifetime of a token, in hours. The revocation of a group is kept for as long.
 pub const HOURS_MAX: u64 = 8_760;

@@ -9,12 +9,12 @@ use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, NodeId, PlayerId, RoomId};
+use serverv2_service::erasure::{self, ErasePlayerError};
 use serverv2_stores::accounts::StoreError;
 
 use super::{
     ActionResult, JsonResult, Operator, OperatorError, OperatorState, invalid, parse_body,
 };
-use crate::rest::{ErasePlayerError, erasure};
 
 /// Number of hashes in a page of the list, and the maximum number of unfinished erasures that are counted.
 const PAGE_SIZE: usize = 2_000;
@@ -74,7 +74,7 @@ impl From<ErasePlayerError> for OperatorError {
 
 async fn status(State(state): State<OperatorState>) -> JsonResult<ErasureStatus> {
     let members = state.app.cluster.members().await.members;
-    let waits_for_database = erasure::check_database(&state.app).is_err();
+    let waits_for_database = erasure::check_database(&state.app.service).is_err();
     let status = state.app.cluster.read_linearizable(|machine, records| {
         let view = ErasuresView::new(records);
         let nodes_behind = |request: u64| -> Vec<u64> {
@@ -131,7 +131,7 @@ async fn apply(
     let app = state.app.clone();
     // Spawned, so that it continues if the command times out.
     let applying = tokio::spawn(async move {
-        Box::pin(erasure::list::apply(&app, hashes)).await.map(|found| found.len())
+        Box::pin(erasure::apply(&app.service, hashes)).await.map(|found| found.len())
     });
     let stopped = |_| ErasePlayerError::Store(StoreError::NoCluster);
     let players = applying.await.map_err(stopped)??;
@@ -147,7 +147,7 @@ async fn end_battles(
 ) -> JsonResult<ActionResult> {
     let players = parse_body(players)?;
     for player in &players {
-        erasure::propose(&state.app, ErasureStep::EndBattles(*player)).await?;
+        erasure::propose(&state.app.service, ErasureStep::EndBattles(*player)).await?;
     }
     let text = format!("aborted the battles that name erased players; players: {}", players.len());
     Ok(Json(state.record_action(&by, text)))
@@ -157,6 +157,6 @@ async fn scrub(
     State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
 ) -> JsonResult<ActionResult> {
-    erasure::propose(&state.app, ErasureStep::ScrubNow).await?;
+    erasure::propose(&state.app.service, ErasureStep::ScrubNow).await?;
     Ok(Json(state.record_action(&by, "requested that all nodes scrub their files".to_owned())))
 }

@@ -11,8 +11,8 @@ use tokio::time::{MissedTickBehavior, interval};
 use tracing::info;
 
 use super::overview;
+use crate::app::App;
 use crate::history::{History, HistorySample, SAMPLE_INTERVAL};
-use crate::rest::App;
 
 /// Interval between polls for events.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -10,7 +10,7 @@ use serverv2_machine::NodeId;
 use serverv2_raft::{DiskSpace, MemberView, MembersView};
 
 use super::warnings::{NodeWarning, node_warnings};
-use crate::rest::App;
+use crate::app::App;
 
 /// Summary of the cluster's nodes, players, rooms, queue and services.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -5,14 +5,14 @@ pub(super) mod resolve;
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_gateway::auth::bans::BanRow;
 use serverv2_gateway::sockets::correspondence::{Correspondence, CorrespondenceBattle};
 use serverv2_machine::{BanTarget, BansView, BlocksView, PlayerId, WallTime};
+use serverv2_service::bans::BanRow;
 use serverv2_stores::reports::{Listing, PlayerReport, RankedRating};
 
 pub(super) use self::resolve::account;
 use super::{ListQuery, OperatorError};
-use crate::rest::App;
+use crate::app::App;
 
 /// Number of battles shown per player.
 const BATTLES_SHOWN: usize = 10;

@@ -2,12 +2,14 @@
 //! from `rest/matchmaking.rs`.
 
 use serde::{Deserialize, Serialize};
+use serverv2_base::language::Language;
 use serverv2_base::system::random;
 use serverv2_machine::{PlayerId, SessionKey, WallTime};
+use serverv2_service::explanation::{ExplainContext, Explained, Waiting, explain_player};
 
 use super::players::account;
 use super::{OperatorError, ROWS_MAX};
-use crate::rest::{self, App, ExplainContext, Explained, Waiting};
+use crate::app::{App, language};
 
 /// The oldest tickets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -59,7 +61,8 @@ pub(super) async fn list(app: &App) -> QueueList {
 
 /// Returns `None` if the ticket has since been matched.
 fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
-    let (now, wall) = (ExplainContext::now(&app.cluster), WallTime(random::wall_ms()));
+    let (now, wall) =
+        (ExplainContext::now(&app.cluster, Language::English), WallTime(random::wall_ms()));
     let read = app.cluster.read(|machine, records| {
         let ticket = machine.ticket(session)?;
         let Waiting { session_id, rule_set_id, rating, why, .. } =
@@ -84,5 +87,5 @@ fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
 /// Explains why a player has no opponent yet.
 pub(super) async fn explain(app: &App, id_or_name: &str) -> Result<Explained, OperatorError> {
     let player = account(app, id_or_name).await?;
-    Ok(rest::explain_player(app, &player))
+    Ok(explain_player(&app.cluster, &player, language::current()))
 }

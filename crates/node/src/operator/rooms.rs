@@ -14,7 +14,7 @@ use serverv2_machine::{
 use serverv2_stores::reports::{ReplaySource, ReportBody, watch};
 
 use super::{ListQuery, OperatorError};
-use crate::rest::App;
+use crate::app::App;
 
 /// The newest rooms.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -116,7 +116,7 @@ pub(super) fn list(app: &App, params: &ListQuery) -> Result<RoomList, OperatorEr
 pub(super) async fn details(app: &App, id: &str, from: u64) -> Result<RoomDetails, OperatorError> {
     let unknown = || OperatorError::not_found("ROOM_UNKNOWN", format!("there is no room {id}"));
     let id: RoomId = id.parse().map_err(|_| unknown())?;
-    app.gateway.load_battle(id).await;
+    app.service.load_battle(id).await;
     let found = app.cluster.read(|machine, records| {
         let room = machine.room(id)?;
         let (setup, inputs) = (Arc::clone(room.setup), room.inputs.to_vec());

@@ -7,7 +7,7 @@ use serverv2_gateway::health::CheckResult;
 use serverv2_machine::NodeId;
 use serverv2_raft::MembersView;
 
-use crate::rest::App;
+use crate::app::App;
 
 /// A problem of one node, its effect and its remedy. Backticks in the texts mark code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use super::{
     ActionResult, JsonResult, ListQuery, Operator, OperatorError, OperatorState, parse_body,
     parse_query,
 };
-use crate::rest::App;
+use crate::app::App;
 use crate::webhooks::request::{Event, Receiver};
 use crate::webhooks::roles;
 

@@ -21,7 +21,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 pub(super) use self::embedded::EmbeddedAssets;
 use super::{download, files};
-use crate::rest::App;
+use crate::app::App;
 
 const CHUNK_BYTES: u64 = ASSET_CHUNK_BYTES as u64;
 

@@ -18,7 +18,7 @@ use serverv2_machine::{PackRef, ReportId, RoomId, RoomView};
 use tokio::sync::Semaphore;
 
 use super::download;
-use crate::rest::App;
+use crate::app::App;
 
 /// Maximum number of running battles in the response.
 const BATTLES_MAX: usize = 20;

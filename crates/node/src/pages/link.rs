@@ -10,13 +10,15 @@ use axum::http::request::Parts;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use serverv2_gateway::net::client;
-use serverv2_gateway::sockets::correspondence::{InvitedPlayer, parse_invitation};
+use serverv2_gateway::sockets::correspondence::InvitedPlayer;
 use serverv2_machine::{
     Audience, BattleSetup, CorrespondenceView, Invitation, Machine, PrivateRoomStage, Records,
     ReportId, RoomId, RuleSetId, SessionKey, SharedLink, Terms, TicketView,
 };
+use serverv2_service::correspondence::parse_invitation;
 
-use crate::rest::{App, backend};
+use crate::app::App;
+use crate::rest::backend;
 
 #[derive(Deserialize)]
 pub(super) struct LinkQuery {
@@ -49,7 +51,7 @@ async fn of_room(app: &App, code: &str, request: &Parts) -> Result<Value, Status
     let address = client::address(request, &app.settings.auth.trusted_proxies);
     let address = address.map(|it| it.to_string()).unwrap_or_default();
     let (room, last) =
-        app.gateway.linked_room(code, &address).ok_or(StatusCode::TOO_MANY_REQUESTS)?;
+        app.service.linked_room(code, &address).ok_or(StatusCode::TOO_MANY_REQUESTS)?;
     let Some(room) = room else {
         return Ok(json!({"battle": battle(app, last.ok_or(StatusCode::NOT_FOUND)?).await?}));
     };

@@ -12,7 +12,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 
 use super::{assets, files, game, link};
-use crate::rest::App;
+use crate::app::App;
 
 /// Paths of the page routes, for path normalisation.
 pub(crate) const ROUTES: [&str; 5] =

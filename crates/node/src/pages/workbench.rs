@@ -29,8 +29,8 @@ use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use super::files;
+use crate::app::App;
 use crate::packs;
-use crate::rest::App;
 
 /// Timeout for a long-poll request from the page.
 const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(25);

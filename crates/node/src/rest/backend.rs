@@ -17,7 +17,6 @@ use serverv2_config::Settings;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-pub(crate) use self::actions::{AbortError, abort};
 pub(crate) use self::battles::find_battle;
 pub use self::battles::{BackendBattle, BackendResult, BattlePage};
 pub use self::results::ResultPage;

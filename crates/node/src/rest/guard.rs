@@ -17,11 +17,11 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
-use serverv2_gateway::auth::access::{self, TokenRejection};
-use serverv2_gateway::auth::bans;
 use serverv2_gateway::net::client;
 use serverv2_gateway::sockets::rate_limiter::RateSubject;
 use serverv2_machine::{GuestAccess, Player, PlayerId};
+use serverv2_service::access::{self, TokenRejection};
+use serverv2_service::bans;
 use serverv2_stores::accounts::expiry;
 use serverv2_stores::credentials::Claims;
 

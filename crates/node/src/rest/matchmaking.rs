@@ -8,20 +8,15 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
-use serde::{Deserialize, Serialize};
-use serverv2_machine::Player;
+use serverv2_service::explanation::{Explained, explain_player};
 use tokio::time::timeout;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::body::BodyFields;
 use super::error::{ApiError, ErrorBody, Success};
-use super::{App, guard, responses, sessions};
-
-mod explanation;
-
-pub use explanation::{ExplainContext, Waiting};
+use super::{App, guard, language, responses, sessions};
 
 /// Timeout for a linearizable read, after which the local replica is used.
 const LINEARIZABLE_READ_TIMEOUT: Duration = Duration::from_secs(1);
@@ -39,21 +34,6 @@ struct PlayerIdParam {
     /// The player's ID.
     #[param(rename = "playerId", pattern = "^[A-Za-z0-9_-]{21}$")]
     player_id: String,
-}
-
-/// A player's matchmaking status.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Explained {
-    /// The player's id.
-    pub player_id: String,
-    /// The player's name.
-    pub player_name: String,
-    /// The room of the player's current battle, or null if there is none.
-    #[schema(required = true)]
-    pub room_id: Option<String>,
-    /// The player's tickets in the queue, one for each session that is looking for an opponent.
-    pub tickets: Vec<Waiting>,
 }
 
 /// Explain why a player has no opponent yet.
@@ -93,26 +73,8 @@ async fn explain(
     };
     // The player may have just joined through another node. If there is no quorum, the explanation reports that.
     let _ = timeout(LINEARIZABLE_READ_TIMEOUT, app.cluster.read_linearizable(|_, _| ())).await;
-    Ok(Success::response(Some("获取匹配状态成功"), explain_player(&app, &player)))
-}
-
-/// Builds the explanation without checking authorisation.
-pub fn explain_player(app: &App, player: &Player) -> Explained {
-    let now = ExplainContext::now(&app.cluster);
-    let (room, tickets) = app
-        .cluster
-        .read(|machine, records| {
-            let room = machine.live_rooms_of(player.id).next().map(|room| room.id.to_string());
-            let tickets = machine.tickets_of(player.id);
-            let tickets =
-                tickets.filter_map(|ticket| Waiting::explain(machine, records, &ticket, now));
-            (room, tickets.collect())
-        })
-        .value;
-    Explained {
-        player_id: player.id.to_string(),
-        player_name: player.name.to_string(),
-        room_id: room,
-        tickets,
-    }
+    Ok(Success::response(
+        Some("获取匹配状态成功"),
+        explain_player(&app.cluster, &player, language::current()),
+    ))
 }

@@ -9,15 +9,14 @@
 use std::cell::Cell;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::Response;
 use serde::Serialize;
-use serverv2_config::AuthSettings;
 use serverv2_gateway::net::client;
 use serverv2_machine::PlayerId;
 use utoipa::ToSchema;
@@ -26,34 +25,10 @@ use super::App;
 use super::error::{ApiError, json};
 use super::language;
 use super::responses::always_false;
+pub use crate::app::rates::*;
 
-mod window;
-
-use window::WindowLimiter;
-
-const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3_600);
 const CREATE_GUEST: &str = "/api/v1/auth/create-guest";
 const CHECK_BINDING: &str = "/api/v1/email/check-binding";
-
-/// Maximum number of clients tracked per limit. Beyond it, the oldest window is evicted.
-pub const CLIENTS_MAX: usize = 100_000;
-/// Maximum number of guests created from one IP address in a minute.
-pub const GUESTS_PER_MINUTE: u32 = 600;
-/// Maximum number of guests created from one IP address in an hour. Accounts are kept, so this limits their growth.
-pub const GUESTS_PER_HOUR: u32 = 3_000;
-/// Maximum number of one player's requests to `/auth` in a minute.
-pub const PLAYER_AUTH_PER_MINUTE: u32 = 50;
-/// Maximum number of one player's requests to `/email` in a minute.
-pub const PLAYER_EMAIL_PER_MINUTE: u32 = 20;
-/// Maximum number of email addresses that one IP address looks up in a minute. Players do not need these lookups, and
-/// they reveal who has an account.
-pub const EMAIL_LOOKUPS_PER_MINUTE: u32 = 20;
-/// Maximum number of verification codes that one player requests in an hour.
-pub const PLAYER_CODES_PER_HOUR: u32 = 20;
-/// Maximum number of lookups of one player in a minute. It is high because anyone can look up any player, and a client
-/// whose lookup fails replaces its account with a new guest.
-pub const LOOKUPS_PER_MINUTE: u32 = 600;
 
 /// A group of routes that share a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,48 +65,7 @@ pub(super) enum PlayerLimit {
     Codes,
 }
 
-/// This process's rate limiters.
-pub struct RateLimits {
-    auth: WindowLimiter<IpAddr>,
-    email: WindowLimiter<IpAddr>,
-    assign: WindowLimiter<IpAddr>,
-    guests_per_minute: WindowLimiter<IpAddr>,
-    guests_per_hour: WindowLimiter<IpAddr>,
-    email_lookups: WindowLimiter<IpAddr>,
-    player_auth: WindowLimiter<(IpAddr, PlayerId)>,
-    player_email: WindowLimiter<(IpAddr, PlayerId)>,
-    lookups: WindowLimiter<(IpAddr, PlayerId)>,
-    codes: WindowLimiter<(IpAddr, PlayerId)>,
-    rejected: AtomicU64,
-}
-
 impl RateLimits {
-    /// Creates the rate limiters.
-    pub fn new(settings: &AuthSettings) -> Self {
-        let auth = settings.rate_auth > 0 && !settings.has_explicit_rate_auth;
-        let email = settings.rate_email > 0 && !settings.has_explicit_rate_email;
-        let codes = !settings.has_explicit_codes_per_ip;
-        let only_if = |applies: bool, limit: u32| if applies { limit } else { 0 };
-        Self {
-            auth: WindowLimiter::new(settings.rate_auth, MINUTE),
-            email: WindowLimiter::new(settings.rate_email, MINUTE),
-            assign: WindowLimiter::new(settings.rate_assign, MINUTE),
-            guests_per_minute: WindowLimiter::new(only_if(auth, GUESTS_PER_MINUTE), MINUTE),
-            guests_per_hour: WindowLimiter::new(only_if(auth, GUESTS_PER_HOUR), HOUR),
-            email_lookups: WindowLimiter::new(only_if(email, EMAIL_LOOKUPS_PER_MINUTE), MINUTE),
-            player_auth: WindowLimiter::new(only_if(auth, PLAYER_AUTH_PER_MINUTE), MINUTE),
-            player_email: WindowLimiter::new(only_if(email, PLAYER_EMAIL_PER_MINUTE), MINUTE),
-            lookups: WindowLimiter::new(only_if(auth, LOOKUPS_PER_MINUTE), MINUTE),
-            codes: WindowLimiter::new(only_if(codes, PLAYER_CODES_PER_HOUR), HOUR),
-            rejected: AtomicU64::new(0),
-        }
-    }
-
-    /// Returns the number of requests rejected so far.
-    pub fn rejected(&self) -> u64 {
-        self.rejected.load(Ordering::Relaxed)
-    }
-
     fn per_address(&self, group: RouteGroup) -> &WindowLimiter<IpAddr> {
         match group {
             RouteGroup::Auth => &self.auth,
@@ -257,6 +191,8 @@ pub(super) fn count_player(app: &App, what: PlayerLimit, player: PlayerId) -> Re
 
 #[cfg(test)]
 mod tests {
+    use serverv2_config::AuthSettings;
+
     use super::*;
 
     fn defaults() -> AuthSettings {

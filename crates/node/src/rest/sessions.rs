@@ -335,7 +335,7 @@ async fn end_sessions(
     // If this session still exists afterwards, the reply was the stored one for a different request with the same key.
     let target = session.clone().filter(|_| key.is_some());
     let target = target.map(|session| SessionKey { player, session });
-    let grace_ms = app.gateway.settings.grace_ms;
+    let grace_ms = app.service.grace_ms();
     let ended = app.cluster.propose(EndSessions { player, session, grace_ms }, key).await;
     let ended = ended.map_err(|error| ApiError::from_proposal(&error, failed))?.reply.sessions;
     let exists = |key| app.cluster.read(|machine, _| machine.session(key).is_some()).value;

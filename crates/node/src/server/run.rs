@@ -36,9 +36,9 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 use tracing::{debug, info, warn};
 
+use crate::app::App;
 use crate::pages::play;
 use crate::rest;
-use crate::rest::App;
 
 mod body;
 
@@ -93,7 +93,7 @@ pub async fn run_with(
         if app.cluster.has_peers() && !app.cluster.is_removed() {
             drain(&app).await;
         }
-        app.gateway.stop();
+        app.service.stop();
         if let Some(registration) = &app.registration {
             registration.leave().await;
         }
@@ -124,8 +124,8 @@ async fn drain(app: &App) {
     if let Some(leader) = app.cluster.transfer_leadership(LEADER_TRANSFER_TIMEOUT).await {
         info!(leader = leader.0, "transferred leadership");
     }
-    app.gateway.drain(settings.drain_period).await;
-    if !app.cluster.leave(app.gateway.settings.grace_ms, LEAVE_TIMEOUT).await {
+    app.service.drain(settings.drain_period).await;
+    if !app.cluster.leave(app.service.grace_ms(), LEAVE_TIMEOUT).await {
         warn!("failed to notify the other nodes that this node is leaving");
     }
 }

@@ -10,12 +10,11 @@ use serverv2_gateway::health::{
     Instance, LocalCondition, LocalReadiness, LocalStats, NodeChecks, ReadinessState,
 };
 use serverv2_gateway::net::LocalConnections;
-use serverv2_gateway::socketio::{
-    COMMIT_TIMEOUT, ClockSettings, EventRate, Gateway, GatewayAuth, GatewaySettings,
-};
-use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
+use serverv2_gateway::socketio::{EventRate, Gateway, GatewaySettings, emit_batcher};
+use serverv2_machine::{ErasuresView, NodeId, PackRef};
 use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, SpaceConfig, next_poll};
 use serverv2_rules::nodejs;
+use serverv2_service::{COMMIT_TIMEOUT, Service, Stores, erasure};
 use serverv2_stores::accounts::open_guests::{OpenGuests, OpenGuestsExist, check_adoption};
 use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
@@ -27,17 +26,16 @@ use tokio::time::sleep;
 
 use super::prepare::Prepared;
 use super::rehearsal;
+use crate::app::rates::RateLimits;
+use crate::app::{App, Components};
 use crate::balance::Balance;
 use crate::balance::registry::{InstanceMetadata, Registration};
 use crate::history::History;
-use crate::rest::{App, BodyBudget, Components, RateLimits, erasure};
+use crate::rest::BodyBudget;
 use crate::{packs, webhooks};
 
 /// Interval between readiness checks.
 const READINESS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Maximum time in milliseconds for which an animation pauses the clocks (docs/protocol §5.8).
-const ANIMATION_MAX_MS: u32 = 20_000;
 
 /// Error that prevents the server from starting.
 #[derive(Debug, thiserror::Error)]
@@ -176,23 +174,20 @@ async fn assemble(
     if let (Some(blacklist), Some(mirror)) = (&blacklist, &mirror) {
         tokio::spawn(blacklist.clone().run_sync(cluster.clone(), mirror.clone()));
     }
-    let gateway = Gateway::start(
-        &cluster,
-        feed,
-        engines.clone(),
-        GatewayAuth {
-            tokens: tokens.clone(),
-            accounts: accounts.clone(),
-            blacklist: blacklist.clone(),
-            codes: codes.clone(),
-        },
-        reports.clone(),
-        mirror.as_ref().map(|mirror| mirror.dirty()),
-        gateway_settings,
-    )
-    .map_err(ServerStartError::Workers)?;
+    let stores = Stores {
+        accounts: accounts.clone(),
+        reports: reports.clone(),
+        codes: codes.clone(),
+        blacklist: blacklist.clone(),
+        mirror_changes: mirror.as_ref().map(|mirror| mirror.dirty()),
+    };
+    let service =
+        Service::start(&cluster, feed, engines.clone(), stores, &emit_batcher(), settings.clone())
+            .map_err(ServerStartError::Workers)?;
+    let gateway =
+        Gateway::start(service.clone(), tokens.clone(), blacklist.clone(), gateway_settings);
     if let Some(mirror) = &mirror {
-        mirror.start(gateway.delivered.clone(), gateway.host.clone());
+        mirror.start(service.delivered.clone(), service.host.clone());
     }
     // This must happen before the first battle.
     reports::sync_reports_enabled(&cluster, settings.reports.enabled).await;
@@ -204,10 +199,10 @@ async fn assemble(
         instance(&settings),
         &cluster,
         &readiness,
-        &gateway.sessions,
+        &service.sessions,
         connections.max(),
     );
-    let balance = Balance::start(&cluster, condition.clone(), &gateway.host, settings.load_control);
+    let balance = Balance::start(&cluster, condition.clone(), &service.host, settings.load_control);
     let member =
         InstanceMetadata { node: settings.node_id, cluster: settings.cluster_name.clone() };
     let registration =
@@ -215,7 +210,7 @@ async fn assemble(
     let checks = NodeChecks::new(&cluster, &readiness, &gateway.guests, &settings, &secret);
     let announcer = Announcer::start(
         &cluster,
-        &gateway.sessions,
+        &service.sessions,
         redis.clone(),
         &settings.announce,
         condition.clone(),
@@ -227,6 +222,7 @@ async fn assemble(
         settings,
         cluster,
         engines,
+        service,
         gateway,
         readiness,
         connections,
@@ -250,7 +246,7 @@ async fn assemble(
         metrics: Arc::default(),
         history,
     }));
-    erasure::tasks::start(&app, was_restored).await;
+    erasure::start(app.clone(), was_restored).await;
     app.readiness.set_ready(can_serve(&app.cluster));
     tokio::spawn(watch_readiness(app.clone()));
     // Last, because a process that exits while it reads the history makes the next one discard it.
@@ -296,24 +292,8 @@ fn ms(time: Duration) -> u64 {
 }
 
 fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> GatewaySettings {
-    let seconds = |time: Duration| u32::try_from(time.as_secs()).unwrap_or(u32::MAX);
     let event_limits = settings.event_limits.iter();
     GatewaySettings {
-        grace_ms: ms(settings.disconnect_grace),
-        clocks: ClockSettings {
-            legacy: Clocks::live(
-                seconds(settings.turn_time_limit),
-                seconds(settings.total_time_limit),
-                ANIMATION_MAX_MS,
-            ),
-            overrides_grace: settings.has_explicit_grace,
-            overrides_limits: settings.has_explicit_time_limits,
-        },
-        public_battles: settings.public_battles.then_some(settings.spectator_delay),
-        host_wait_ms: ms(settings.invitation_lifetime),
-        queue_bots: settings.pages.bots,
-        bots_after: settings.pages.bots_after,
-        has_room_bots: settings.pages.play || settings.pages.bots > 0,
         event_rate: EventRate {
             per_second: settings.socket_events_per_second,
             burst: settings.socket_events_burst,
@@ -382,7 +362,7 @@ async fn watch_readiness(app: Arc<App>) {
     while app.readiness.now().0 != ReadinessState::Draining {
         if app.cluster.is_removed() {
             app.readiness.remove();
-            return app.gateway.drain(app.settings.drain_period).await;
+            return app.service.drain(app.settings.drain_period).await;
         }
         if !is_leaving && is_asked_to_leave(&app) {
             is_leaving = true;
@@ -406,7 +386,7 @@ fn is_asked_to_leave(app: &App) -> bool {
 async fn hand_over_clients(app: Arc<App>) {
     tracing::info!("handing over the players before this node is removed");
     sleep(app.settings.drain_notice).await;
-    app.gateway.drain(app.settings.drain_period).await;
+    app.service.drain(app.settings.drain_period).await;
 }
 
 #[cfg(test)]

@@ -260,7 +260,7 @@ async fn reconnect_sends_last_skill_ends_then_state_then_clock_on_ready() {
 async fn query_waits_for_replica_of_live_battle() {
     let node = TestNode::start(&[]).await;
     let (a, _b, room) = start_battle(&service(&node.app)).await;
-    let host = &node.app.gateway.host;
+    let host = &node.app.service.host;
     // Simulate a node that has not built the replica yet.
     host.removed(room);
     while has_replica(host, room).await {}

@@ -11,8 +11,8 @@ use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{BansView, Player, PlayerId, Records, SecretId, WallTime, linked_player};
 use tokio::time::timeout;
 
+use crate::app::App;
 use crate::operator::OperatorError;
-use crate::rest::App;
 
 /// Maximum number of candidates listed in the error for an ambiguous reference.
 const CANDIDATES_SHOWN: usize = 10;

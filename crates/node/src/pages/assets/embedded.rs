@@ -17,8 +17,8 @@ use serverv2_raft::log_limited;
 use tokio::time::timeout;
 
 use super::{CHUNK_BYTES, Source};
+use crate::app::App;
 use crate::packs;
-use crate::rest::App;
 
 /// Number of packs whose assets stay extracted while nothing downloads them.
 const RECENT_MAX: usize = 4;

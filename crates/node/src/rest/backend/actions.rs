@@ -7,55 +7,15 @@ use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use serde::Deserialize;
 use serverv2_machine::limits::ADDED_TIME_MAX_MS;
-use serverv2_machine::{AbortBattle, AddTime, KeyScope, Rejection, RoomId};
+use serverv2_machine::{AddTime, KeyScope, Rejection};
 use serverv2_raft::ProposeError;
+use serverv2_service::backend::AbortError;
 use utoipa::ToSchema;
 
 use super::battles::{self, BackendBattle};
 use super::request::{self, NamedPlayer, Refused, RoomInPath, refusal};
 use crate::rest::error::{ApiError, ErrorBody, Success};
 use crate::rest::{App, Operator, idempotency, responses};
-
-/// Number of attempts to abort a battle whose players keep submitting inputs.
-const ABORT_ATTEMPTS: usize = 50;
-
-/// Reason why a battle was not aborted.
-pub(crate) enum AbortError {
-    /// The cluster has no such room.
-    Unknown,
-    /// The battle has ended.
-    Over,
-    /// Its players kept submitting inputs.
-    Overtaken,
-    /// The outcome may be unknown.
-    Proposal(ProposeError),
-}
-
-/// Aborts a battle, unless its players may have been told a result.
-pub(crate) async fn abort(app: &App, room: RoomId) -> Result<(), AbortError> {
-    for _ in 0..ABORT_ATTEMPTS {
-        app.gateway.load_battle(room).await;
-        let last =
-            app.cluster.read(|it, _| it.room(room).map(|it| (it.is_live(), it.last_number())));
-        let (true, last) = last.value.ok_or(AbortError::Unknown)? else {
-            return Err(AbortError::Over);
-        };
-        // A battle whose rules hang has no status, and can still be aborted.
-        let status = app.gateway.battle_status(room).await;
-        if status.as_ref().is_some_and(|it| it.is_over) {
-            return Err(AbortError::Over);
-        }
-        let after = status.map_or(last, |it| it.after);
-        match app.cluster.propose(AbortBattle { room, after }, None).await {
-            Ok(_) => return Ok(()),
-            Err(ProposeError::Rejected(
-                Rejection::StaleInput | Rejection::BattleOver | Rejection::RoomUnknown,
-            )) => {}
-            Err(error) => return Err(AbortError::Proposal(error)),
-        }
-    }
-    Err(AbortError::Overtaken)
-}
 
 fn battle_over() -> ApiError {
     refusal(ProposeError::Rejected(Rejection::BattleOver))
@@ -80,7 +40,7 @@ pub(super) async fn abort_battle(
     Path(room): Path<String>,
 ) -> Result<Response, ApiError> {
     let room = request::room(&room)?;
-    let is_new = match abort(&app, room).await {
+    let is_new = match app.service.abort_battle(room).await {
         Ok(()) => true,
         Err(AbortError::Unknown | AbortError::Over) => {
             let result = battles::find(&app, room).await?.result;
@@ -152,12 +112,12 @@ pub(super) async fn add_time(
     let seats: String = seats.map(|is_named| if is_named { '1' } else { '0' }).collect();
     let key =
         idempotency::key(&headers, KeyScope::Address(format!("{room} {seconds} {seats}").into()))?;
-    app.gateway.load_battle(room).await;
+    app.service.load_battle(room).await;
     app.cluster.propose(AddTime { room, players, ms }, key).await.map_err(refusal)?;
     by.record(&app, &format!("{seconds} s were added in room {room}"));
     let mut battle = battles::find(&app, room).await?;
     // The row of a correspondence battle gets the deadlines a moment later.
-    if let Some(status) = app.gateway.battle_status(room).await.filter(|_| battle.result.is_none())
+    if let Some(status) = app.service.battle_status(room).await.filter(|_| battle.result.is_none())
     {
         battle.set_turn(&app, status.seats.as_slice());
     }

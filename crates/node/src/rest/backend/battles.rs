@@ -243,7 +243,7 @@ async fn add_live_turns(app: &App, battles: &mut [BackendBattle]) {
     for battle in
         battles.iter_mut().filter(|it| it.is_correspondence == Some(false) && it.result.is_none())
     {
-        match timeout_at(until, app.gateway.battle_status(battle.room_id)).await {
+        match timeout_at(until, app.service.battle_status(battle.room_id)).await {
             Ok(status) => status.iter().for_each(|it| battle.set_turn(app, it.seats.as_slice())),
             Err(_) => return,
         }

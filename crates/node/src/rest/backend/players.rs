@@ -153,7 +153,7 @@ pub(super) async fn log_out(
     let PlayersForm { players } = request::read(&app, request).await?;
     let (mut sessions, mut index) = (0, 0);
     for player in existing(&app, &players).await? {
-        let command = EndLogins { player, grace_ms: app.gateway.settings.grace_ms };
+        let command = EndLogins { player, grace_ms: app.service.grace_ms() };
         let ended = app.cluster.propose(command, None).await.map_err(refusal)?;
         (sessions, index) = (sessions + ended.reply.sessions, ended.index);
         by.record(&app, &format!("all logins of player {player} were ended"));

@@ -7,14 +7,9 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use serverv2_battle::schema::NanoIdText;
-use serverv2_gateway::auth::bans;
-use serverv2_gateway::socketio::StartError;
-use serverv2_machine::limits::{CORRESPONDENCE_PER_PLAYER_MAX, SEATS_MAX};
-use serverv2_machine::{
-    Assignment, AssignmentsView, Digest, KeyScope, Player, PlayerId, Rejection, RoomId, Seats,
-    StartBattle, Started,
-};
-use serverv2_raft::ProposeError;
+use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
+use serverv2_machine::{Assignment, Digest, KeyScope, RoomId, Started};
+use serverv2_service::backend::StartError;
 use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
@@ -83,22 +78,11 @@ pub(super) async fn start(
     let header = idempotency::key(request.headers(), KeyScope::Address("".into()))?;
     let form: StartForm = request::read(&app, request).await?;
     let assignment = form.assignment(header.map(|it| it.key.to_string()).as_deref())?;
-    // A retry gets its battle even if a player has been banned or erased since, or the rules have changed.
-    let earlier = app.cluster.read_linearizable(|_, records| {
-        assignment.key.and_then(|key| AssignmentsView::new(records).by_key(key))
-    });
-    let Started { room, is_new } = match earlier.await.map_err(refusal)?.value {
-        Some((room, earlier)) if earlier.request == assignment.request => {
-            Started { room, is_new: false }
-        }
-        Some(_) => return Err(idempotency::reused()),
-        None => {
-            let command = form.command(&app, assignment).await?;
-            let players = command.seats.each_ref().map(|seat| seat.player);
-            let started = app.cluster.propose(command, None).await;
-            started.map_err(|error| refusal_naming_player(&app, error, &players))?.reply
-        }
-    };
+    let Started { room, is_new } =
+        match app.service.earlier_start(&assignment).await.map_err(start_error)? {
+            Some(earlier) => earlier,
+            None => form.start(&app, assignment).await?,
+        };
     Ok(Success::response(None, StartedBattle { room_id: room, is_new }))
 }
 
@@ -121,60 +105,39 @@ impl StartForm {
         })
     }
 
-    async fn command(self, app: &App, assignment: Assignment) -> Result<StartBattle, ApiError> {
-        if !(1..=SEATS_MAX).contains(&self.players.len()) {
-            return Err(ApiError::validation(format!(
-                "players must name 1 to {SEATS_MAX} players"
-            )));
-        }
+    async fn start(self, app: &App, assignment: Assignment) -> Result<Started, ApiError> {
         let ids = request::player_ids(app, &self.players).await?;
-        let mut players: Vec<(Player, Json)> = Vec::new();
-        for (at, (id, named)) in ids.into_iter().zip(self.players).enumerate() {
-            let account =
-                app.accounts.player(id).await.map_err(|error| ApiError::from_lookup(&error))?;
-            let account = account.ok_or_else(|| request::no_player(&format!("players[{at}]")))?;
-            players.push((account, named.team.unwrap_or_default()));
-        }
-        let players = Seats::new(players).ok_or_else(ApiError::unavailable)?;
-        let command = app.gateway.start_command(
-            players,
-            (&self.rule_set_id, self.is_rated, self.options.as_ref()),
-            assignment,
-        );
-        command.await.map_err(|error| match error {
-            StartError::NoPack => ApiError::unavailable(),
-            StartError::UnknownRuleSet(known) => {
-                ApiError::validation(format!("ruleSetId must be one of {}", known.join(", ")))
-            }
-            StartError::Seats(seats) => {
-                ApiError::validation(format!("players: this rule set is for {seats}"))
-            }
-            StartError::Options(why) => ApiError::validation(format!("options: {why}")),
-            StartError::NoRatings => ApiError::validation("isRated: this rule set has no ratings"),
-            StartError::Team(at, why) => ApiError::validation(format!("players[{at}].team: {why}")),
-        })
+        let teams = self.players.into_iter().map(|it| it.team.unwrap_or_default());
+        let terms = (&*self.rule_set_id, self.is_rated, self.options.as_ref());
+        let started =
+            app.service.start_battle(ids.into_iter().zip(teams).collect(), terms, assignment);
+        started.await.map_err(start_error)
     }
 }
 
-/// Like [`refusal`], but names the player who cannot play.
-fn refusal_naming_player(app: &App, error: ProposeError, players: &Seats<PlayerId>) -> ApiError {
-    let ProposeError::Rejected(rejection) = &error else { return refusal(error) };
-    let named = players.iter().enumerate().find_map(|(at, player)| match rejection {
-        Rejection::Banned if bans::find(&app.cluster, Some(*player), None).is_some() => {
-            Some(conflict("PLAYER_BANNED", format!("players[{at}] is banned")))
+fn start_error(error: StartError) -> ApiError {
+    match error {
+        StartError::KeyReused => idempotency::reused(),
+        StartError::NoPack => ApiError::unavailable(),
+        StartError::NoPlayer(at) => request::no_player(&format!("players[{at}]")),
+        StartError::UnknownRuleSet(known) => {
+            ApiError::validation(format!("ruleSetId must be one of {}", known.join(", ")))
         }
-        Rejection::PrivateRoom(serverv2_machine::PrivateRoomRejection::InBattle) => {
-            let is_busy = app.cluster.read(|machine, _| machine.has_live_seat(*player)).value;
-            is_busy.then(|| conflict("PLAYER_BUSY", format!("players[{at}] is in a live battle")))
+        StartError::Seats(seats) => {
+            ApiError::validation(format!("players: this rule set is for {seats}"))
         }
-        Rejection::CorrespondenceFull => {
-            let checked =
-                app.cluster.read(|machine, records| machine.check_game_limit(records, *player));
-            let text =
-                format!("players[{at}] has {CORRESPONDENCE_PER_PLAYER_MAX} battles and requests");
-            checked.value.err().map(|_| conflict("GAMES_FULL", text))
+        StartError::Options(why) => ApiError::validation(format!("options: {why}")),
+        StartError::NoRatings => ApiError::validation("isRated: this rule set has no ratings"),
+        StartError::Team(at, why) => ApiError::validation(format!("players[{at}].team: {why}")),
+        StartError::Banned(at) => conflict("PLAYER_BANNED", format!("players[{at}] is banned")),
+        StartError::Busy(at) => {
+            conflict("PLAYER_BUSY", format!("players[{at}] is in a live battle"))
         }
-        _ => None,
-    });
-    named.unwrap_or_else(|| refusal(error))
+        StartError::GamesFull(at) => conflict(
+            "GAMES_FULL",
+            format!("players[{at}] has {CORRESPONDENCE_PER_PLAYER_MAX} battles and requests"),
+        ),
+        StartError::Lookup(error) => ApiError::from_lookup(&error),
+        StartError::Proposal(error) => refusal(error),
+    }
 }

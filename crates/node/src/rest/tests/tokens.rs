@@ -22,7 +22,7 @@ impl RestTestNode {
 
     /// Waits until the node's state is fresh, which it may not be right after startup.
     async fn wait_until_fresh(&self) {
-        while !serverv2_gateway::auth::access::is_fresh(&self.app().cluster) {
+        while !serverv2_service::access::is_fresh(&self.app().cluster) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
