@@ -1,4 +1,5 @@
-//! The wire type of a private room's last result.
+//! The wire type of a private room's last result. Its form is fixed, because every client gets it. Clients of the
+//! extended protocol get the whole result in `roomClosed`.
 
 use serde::Serialize;
 use serverv2_battle::places::Place;

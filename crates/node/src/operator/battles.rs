@@ -45,6 +45,9 @@ pub struct BattleRow {
     /// What became of each seat, if the battle has a result record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seats: Vec<SeatResult>,
+    /// The whole result, once the battle has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    result: Option<WireResult>,
 }
 
 /// One player of a battle.
@@ -98,8 +101,8 @@ pub(super) async fn details(app: &App, id: &str) -> Result<BattleDetails, Operat
 }
 
 fn row(app: &App, mut report: Report) -> BattleRow {
-    let result = app.reports.settle(&mut report).as_ref().map(WireResult::from);
-    let (reason, seats) = result.map(|it| (it.reason, it.seats)).unzip();
+    let result = app.reports.settle(&mut report).as_ref().map(super::rooms::shown_result);
+    let (reason, seats) = result.clone().map(|it| (it.reason, it.seats)).unzip();
     let player = |it: &ReportSide| BattlePlayer {
         player_id: it.player.clone(),
         player_name: it.name.clone(),
@@ -118,9 +121,10 @@ fn row(app: &App, mut report: Report) -> BattleRow {
         ended_at: report.end.as_ref().map(|end| iso_timestamp(end.at)),
         seconds: report.end.as_ref().map(|end| end.seconds),
         winner: report.winner.map(|winner| report.sides[winner].player.clone()),
+        result,
         seats: seats.unwrap_or_default(),
         reason: match &report.end {
-            Some(_) => reason.map_or_else(|| report.reason.to_string(), super::rooms::shown_reason),
+            Some(_) => reason.unwrap_or_else(|| report.reason.to_string()),
             None => "running".to_owned(),
         },
     }

@@ -1,15 +1,15 @@
 //! Operator routes for rooms, including their battles with nothing hidden.
 
 use std::cmp::Reverse;
+use std::ops::Deref;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_battle::places::Place;
-use serverv2_battle::results::{SeatResult, WireResult};
+use serverv2_battle::results::WireResult;
 use serverv2_machine::{
-    EndReason, LogTime, Machine, Records, RoomId, RoomView, Seat, SeatView, Seats,
+    EndReason, LogTime, Machine, Records, ResultRecord, RoomId, RoomView, Seat, SeatView, Seats,
 };
 use serverv2_stores::reports::{ReplaySource, ReportBody, watch};
 
@@ -65,14 +65,16 @@ pub struct SeatRow {
 pub struct RoomEnd {
     /// The winner's player id, or `None` unless one player has won alone.
     pub winner: Option<String>,
-    /// The players' places, unless `winner` says everything about two players.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub places: Vec<Place>,
-    /// The result's reason.
-    pub reason: String,
-    /// What became of each seat, if the battle has a result record.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub seats: Vec<SeatResult>,
+    #[serde(flatten)]
+    result: WireResult,
+}
+
+impl Deref for RoomEnd {
+    type Target = WireResult;
+
+    fn deref(&self) -> &WireResult {
+        &self.result
+    }
 }
 
 /// A room with its whole battle.
@@ -138,13 +140,8 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
         (true, false) => "waiting",
     };
     let end = room.end.and_then(|_| machine.result_of(records, room.id)).map(|record| {
-        let WireResult { winner_id, places, reason, seats, .. } = (&record).into();
-        RoomEnd {
-            winner: winner_id.map(|it| it.to_string()),
-            places,
-            reason: shown_reason(reason),
-            seats,
-        }
+        let result = shown_result(&record);
+        RoomEnd { winner: result.winner_id.map(|it| it.to_string()), result }
     });
     RoomRow {
         room_id: room.id.as_str().to_owned(),
@@ -159,8 +156,12 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
 }
 
 /// Operators get the reports' word for a loss on time.
-pub(super) fn shown_reason(reason: String) -> String {
-    if reason == EndReason::TotalTimeTimeout.name() { "timeout".to_owned() } else { reason }
+pub(super) fn shown_result(record: &ResultRecord) -> WireResult {
+    let mut result = WireResult::from(record);
+    if result.reason == EndReason::TotalTimeTimeout.name() {
+        "timeout".clone_into(&mut result.reason);
+    }
+    result
 }
 
 fn player(room: &RoomView<'_>, seat: Seat) -> String {

@@ -6,7 +6,6 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 use serverv2_base::system::random::{nano_id, wall_ms};
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_battle::places::Place;
 use serverv2_battle::results::{SeatResult, WireResult};
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
@@ -81,16 +80,8 @@ struct EndData {
     /// Null unless one player has won alone.
     #[schema(inline, required = true)]
     winner: Option<EventPlayer>,
-    /// Absent if `winner` says everything about two players.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    places: Vec<Place>,
-    /// The ids of the players on each side, if the rules or the rule set have named sides.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    sides: Vec<Vec<String>>,
-    reason: String,
-    is_aborted: bool,
+    #[serde(flatten)]
+    result: WireResult,
     report_id: String,
     /// Empty if the battle has no result record.
     seats: Vec<SeatResult>,
@@ -188,17 +179,13 @@ fn battle_data(
         WebhookEvent::Ended(told) => {
             let record = record
                 .unwrap_or_else(|| ResultRecord::released(room, &players, told, webhook.wall));
-            let WireResult { winner_id, places, sides, reason, is_aborted, seats, .. } =
-                (&record).into();
+            let mut result = WireResult::from(&record);
             let data = EndData {
                 battle,
-                winner: winner_id.map(player),
-                places,
-                sides,
-                reason,
-                is_aborted,
+                winner: result.winner_id.map(player),
+                seats: std::mem::take(&mut result.seats),
+                result,
                 report_id: ReportId::for_room(room).to_string(),
-                seats,
                 is_final: machine.is_result_final(records, room),
             };
             (ENDED, json!(data))

@@ -1,5 +1,6 @@
 //! Lists running battles, and returns one battle with its result or its report.
 
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -90,22 +91,22 @@ pub struct BackendResult {
     pub winner: Option<BackendPlayer>,
     /// In the order of the seats. Empty if the battle was aborted.
     pub places: Vec<Place>,
-    /// The ids of the players on each side, if the rules or the rule set have named sides.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub sides: Vec<Vec<String>>,
-    /// As in `BATTLE_END`, or `banned` or `erased`. An aborted battle has `aborted`, `expired` or `rules_failed`.
-    pub reason: String,
-    /// Whether the battle ended without a result.
-    pub is_aborted: bool,
-    /// ISO 8601.
-    ended_at: String,
+    #[serde(flatten)]
+    result: WireResult,
     /// What became of each seat. Empty if the battle has no result record.
     #[serde(default)]
     pub seats: Vec<SeatResult>,
     /// `false` while the database lacks the result, so that a restore would undo it.
     #[serde(default)]
     is_final: bool,
+}
+
+impl Deref for BackendResult {
+    type Target = WireResult;
+
+    fn deref(&self) -> &WireResult {
+        &self.result
+    }
 }
 
 /// A page of running battles, in the order of their ids.
@@ -204,16 +205,14 @@ impl BackendBattle {
     pub(super) fn ended(machine: &Machine, records: &dyn Records, record: &ResultRecord) -> Self {
         let players = record.seats.iter().map(|it| (it.player.as_str(), &*it.name));
         let battle = Self::new(records, (record.room, record.started), players);
-        let WireResult { reason, is_aborted, ended_at, sides, seats, .. } = record.into();
+        // The lists are present here even if they are empty, and so replace the result's.
+        let mut result = WireResult { places: Vec::new(), ..record.into() };
         let winner = record.outcome.and_then(|it| battle.players.get(it.sole_winner()?.index()));
         let result = BackendResult {
             winner: winner.cloned(),
             places: record.outcome.map(|it| Place::all(&record.players(), it)).unwrap_or_default(),
-            reason,
-            is_aborted,
-            ended_at,
-            sides,
-            seats,
+            seats: std::mem::take(&mut result.seats),
+            result,
             is_final: machine.is_result_final(records, record.room),
         };
         let reference = record.assignment.as_ref().and_then(|it| it.reference.as_deref());
