@@ -1,11 +1,10 @@
-//! Client connections: accepts and authenticates them, turns Socket.IO events into commands, and delivers the effects
-//! of the Raft log to sockets in log order. Start reading at [`socketio`].
+//! Client connections: accepts and authenticates them, and translates between Socket.IO and the use cases of
+//! `serverv2_service`. Start reading at [`socketio`].
 
 pub mod announce;
 pub mod auth;
 pub mod health;
 pub mod net;
-mod released;
 pub mod secret_id;
 pub mod socketio;
 pub mod sockets;

@@ -1,9 +1,11 @@
 //! A complete node: the REST API, the operator API, metrics and browser pages. [`server`] starts all parts and shuts
 //! them down in order.
 
+pub mod app;
 pub mod balance;
 pub mod control;
 pub mod dev;
+mod export;
 pub mod history;
 pub mod mail;
 pub mod metrics;
@@ -11,7 +13,6 @@ pub mod operator;
 mod outbound;
 mod packs;
 pub mod pages;
-mod released;
 pub mod rest;
 pub mod server;
 pub mod traces;

@@ -2,12 +2,14 @@
 //! from `rest/matchmaking.rs`.
 
 use serde::{Deserialize, Serialize};
+use serverv2_base::language::Language;
 use serverv2_base::system::random;
 use serverv2_machine::{PlayerId, SessionKey, WallTime};
+use serverv2_service::explanation::{ExplainContext, Explained, Waiting, explain_player};
 
 use super::players::account;
 use super::{OperatorError, ROWS_MAX};
-use crate::rest::{self, App, ExplainContext, Explained, Waiting};
+use crate::app::{App, language};
 
 /// The oldest tickets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -25,10 +27,10 @@ pub struct QueueTicketRow {
     pub player_id: String,
     pub player_name: String,
     pub(crate) session_id: String,
-    /// Rule set of the ticket's queue. Absent below feature level 5.
+    /// Rule set of the ticket's queue.
     pub rule_set_id: Option<String>,
     /// The player's rating in that rule set.
-    pub(crate) rating: Option<u32>,
+    pub(crate) rating: u32,
     /// The node that holds the player's connection.
     pub node: Option<u64>,
     pub waited_ms: u64,
@@ -59,17 +61,18 @@ pub(super) async fn list(app: &App) -> QueueList {
 
 /// Returns `None` if the ticket has since been matched.
 fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
-    let (now, wall) = (ExplainContext::now(&app.cluster), WallTime(random::wall_ms()));
+    let (now, wall) =
+        (ExplainContext::now(&app.cluster, Language::English), WallTime(random::wall_ms()));
     let read = app.cluster.read(|machine, records| {
         let ticket = machine.ticket(session)?;
         let Waiting { session_id, rule_set_id, rating, why, .. } =
-            Waiting::explain(machine, records, &ticket, now);
+            Waiting::explain(machine, records, &ticket, now)?;
         let state = if ticket.suspended { "suspended" } else { "waiting" };
         let row = QueueTicketRow {
             player_id: session.player.to_string(),
             player_name: String::new(),
             session_id,
-            rule_set_id,
+            rule_set_id: Some(rule_set_id),
             rating,
             node: machine.session(session).map(|open| open.node.0),
             waited_ms: wall.0.saturating_sub(ticket.wall.0),
@@ -84,5 +87,5 @@ fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
 /// Explains why a player has no opponent yet.
 pub(super) async fn explain(app: &App, id_or_name: &str) -> Result<Explained, OperatorError> {
     let player = account(app, id_or_name).await?;
-    Ok(rest::explain_player(app, &player))
+    Ok(explain_player(&app.cluster, &player, language::current()))
 }
