@@ -20,7 +20,7 @@ const EXEMPT = [
   // It has the code that translates.
   'crates/base/src/language.rs',
   // It builds the same explanation in both languages, and has its own test.
-  'crates/node/src/rest/matchmaking/explanation.rs',
+  'crates/service/src/explanation.rs',
   // The name of an erased player is stored in battle reports, like any other name.
   'machine/src/reports/rows.rs',
 ]

@@ -1,6 +1,6 @@
 //! Bans of players and networks by operators and admins.
 //!
-//! The state machine enforces bans (`machine/src/bans.rs`): no node can open a banned session, and open ones are
+//! The state machine enforces bans (`machine/src/bans/mod.rs`): no node can open a banned session, and open ones are
 //! closed immediately. Code that needs no session, such as the REST API, checks this node's state machine on each
 //! request.
 

@@ -1,5 +1,5 @@
 //! Token signing and verification, and hashing of verification codes. Revocation is checked in
-//! `crates/gateway/src/auth/access.rs`.
+//! `crates/service/src/access.rs`.
 
 mod codes;
 mod crypto;

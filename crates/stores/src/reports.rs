@@ -2,7 +2,7 @@
 //! reports, and serving queries.
 //!
 //! The state machine has already decided whether a battle has a report and recorded its outcome
-//! (`machine/src/reports.rs`). This module does the rest: `renderer.rs` attaches the messages, or leaves
+//! (`machine/src/reports/mod.rs`). This module does the rest: `renderer.rs` attaches the messages, or leaves
 //! that to `deferred.rs`. `sweeper.rs` deletes old reports, and `scrubber.rs` removes them from the files. `queries.rs`
 //! defines the queries, `embedded.rs` implements them, and `names.rs` finds players by part of their name.
 //! `readers.rs` gives each reader only what they may see.

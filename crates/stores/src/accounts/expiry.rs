@@ -1,5 +1,5 @@
 //! Guest expiry (`GUEST_EXPIRES_IN`): the leader scans the accounts in small pages and proposes the inactive guests for
-//! deletion. The state machine checks each one again (`machine/src/commands/expiry.rs`).
+//! deletion. The state machine checks each one again (`machine/src/guests/expiry.rs`).
 //!
 //! A guest in a database is first locked out through the Raft log, then deleted there, and then removed from the
 //! cluster's records. Any leader can resume this after any step.

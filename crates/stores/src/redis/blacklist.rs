@@ -6,7 +6,7 @@
 //!
 //! Revocations by other services are looked up in Redis and cached for [`CACHE_TTL`]. They are proposed to the Raft log
 //! as soon as a client presents such a token or is found to be connected with one
-//! (`crates/gateway/src/socketio/revoked.rs`), and from then on hold without Redis. While Redis is down, only the Raft
+//! (`crates/service/src/revoked.rs`), and from then on hold without Redis. While Redis is down, only the Raft
 //! log is consulted.
 
 use std::collections::HashMap;

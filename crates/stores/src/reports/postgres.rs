@@ -2,7 +2,7 @@
 //! (`postgres/ratings.rs`).
 //!
 //! The state machine decides that a battle has a report and keeps it until it has been written here
-//! (`machine/src/reports.rs`). Any node may write it, and several may try:
+//! (`machine/src/reports/mod.rs`). Any node may write it, and several may try:
 //!
 //! * The row is inserted when the room is created ([`PostgresReports::open`]). This happens at most once, and nothing
 //!   waits for it.

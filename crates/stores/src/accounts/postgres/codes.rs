@@ -1,6 +1,6 @@
 //! Verification codes, stored in `email_verification_codes`, and the email addresses that they verify.
 //!
-//! The rules are the same as the state machine's (`machine/src/commands/codes.rs`), but use the database's clock.
+//! The rules are the same as the state machine's (`machine/src/accounts/codes.rs`), but use the database's clock.
 //! The table is the Node server's; its code column holds a keyed hash of the same length as a code. Failed attempts and
 //! rate limit counters have no column there and are stored in separate tables. A plain-text code written by the Node
 //! server stays valid until it expires. All operations on the code of one email address are serialised.
