@@ -79,11 +79,12 @@ test('a node that drains gets nobody new and keeps whom it has, until it is back
 
 test('a request whose cookie names a dead node goes to another without waiting for a retry', async () => {
   // This balancer does not check /ready, as if the next check were still to come.
+  // The counters would include the requests of that node's other clients.
+  closeAll()
   await cluster.nodes[1].kill()
   const answer = await fetch(`${balancer.url}/socket.io/?EIO=4&transport=polling`, { headers: { cookie: 'NODE=node-2' } })
   const { retried, redispatched } = (await balancer.servers())['node-2']
   await cluster.nodes[1].start()
-  // The counters include the requests of that node's other clients.
   assert.deepEqual({ status: answer.status, retried, isRedispatched: redispatched > 0 }, { status: 200, retried: 0, isRedispatched: true })
 })
 
