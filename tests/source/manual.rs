@@ -82,7 +82,7 @@ fn every_page_is_in_its_index() {
 fn architecture_names_the_services_and_the_web_directories() {
     let mut names = entries("web");
     names.retain(|name| !name.contains('.') && !["vendor", "node_modules"].contains(&&**name));
-    for name in ["node", "gateway", "stores"] {
+    for name in ["node", "gateway", "service", "stores"] {
         let source = read(format!("crates/{name}/src/lib.rs"));
         let lines = source.lines().map(|line| line.trim_start_matches("pub "));
         let modules = lines.filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';'));
