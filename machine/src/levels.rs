@@ -34,7 +34,7 @@
 //! | 8 | 0.3.0 | [`AdvanceErasure`](crate::AdvanceErasure): erasures are listed, finish by themselves and leave no id behind ([`COMPLETE_ERASURE_LEVEL`]) |
 //! | 8 | 0.3.0 | [`SetGuestExpiry`](crate::SetGuestExpiry), [`RecordVisit`](crate::RecordVisit), [`ExpireGuests`](crate::ExpireGuests): inactive guests can be deleted ([`EXPIRY_LEVEL`]) |
 //! | 8 | 0.3.0 | a scripted battle is coordinated by the less busy of its players' nodes, and all nodes share overdue reports ([`SPREAD_LEVEL`]) |
-//! | 9 | 0.3.0 | a choice in a scripted battle can be the value of a form ([`FORMS_LEVEL`]) |
+//! | 9 | 0.3.0 | a choice in a scripted battle can be the value of a form |
 //! | 10 | 0.4.0 | logins and revocations are in the records, and refresh tokens are numbered ([`STORED_LOGINS_LEVEL`]) |
 //! | 10 | 0.4.0 | a spectator who disconnects just after the end gets the result on reconnecting ([`MISSED_END_LEVEL`]) |
 //! | 10 | 0.4.0 | [`Rendered::Deferred`](crate::Rendered::Deferred): a report is rendered when it is first read ([`DEFERRED_REPORTS_LEVEL`]) |
@@ -65,8 +65,9 @@
 //! | 15 | 0.7.0 | the other safe defaults that nodes of 0.6.0 would not keep ([`DEFAULTS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
-//! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
-//! changed outcome with "if `level` ≥ n" and add a row here. Move the code of the old outcome to `replay/`. A node
+//! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Add a
+//! row here. Put a changed decision into the command, as a field or a new variant, because a check of the level stays
+//! forever. Where the outcome of an existing command must change, move the code of the old one to `replay/`. A node
 //! proposes a command only after it has applied the required level, so the command always follows the level change in
 //! the Raft log.
 
@@ -86,7 +87,7 @@ pub(crate) const SOCKETS_LEVEL: u32 = 3;
 pub(crate) const BACKLOG_LEVEL: u32 = 4;
 
 /// From this level on, the cluster stores scripted rules.
-pub const PACKS_LEVEL: u32 = 4;
+pub(crate) const PACKS_LEVEL: u32 = 4;
 
 /// From this level on, each rule set has its own queue, and ratings, blocks and private rooms are available.
 pub(crate) const QUEUES_LEVEL: u32 = 5;
@@ -98,29 +99,26 @@ pub(crate) const BANS_LEVEL: u32 = 6;
 pub(crate) const ERASURE_LEVEL: u32 = 6;
 
 /// From this level on, scripted battles have checkpoints and clock pauses, and reports store the actual end reason.
-pub const SCRIPTED_LEVEL: u32 = 7;
+pub(crate) const SCRIPTED_LEVEL: u32 = 7;
 
 /// From this level on, a guest can require a token whatever the settings are.
-pub const PROTECTION_LEVEL: u32 = 8;
+pub(crate) const PROTECTION_LEVEL: u32 = 8;
 
 /// From this level on, a team is only used with the pack that it was validated against.
 pub(crate) const CHECKS_LEVEL: u32 = 7;
 
 /// From this level on, a session that reconnects gets back all that it was in, and no player waits for an absent one
 /// indefinitely.
-pub const PRESENCE_LEVEL: u32 = 8;
+pub(crate) const PRESENCE_LEVEL: u32 = 8;
 
 /// From this level on, an erasure is replicated until it is finished, and the nodes then scrub their files.
-pub const COMPLETE_ERASURE_LEVEL: u32 = 8;
+pub(crate) const COMPLETE_ERASURE_LEVEL: u32 = 8;
 
 /// From this level on, inactive guests can expire.
-pub const EXPIRY_LEVEL: u32 = 8;
+pub(crate) const EXPIRY_LEVEL: u32 = 8;
 
 /// From this level on, coordinating scripted battles and rendering overdue reports is spread over the nodes.
-pub const SPREAD_LEVEL: u32 = 8;
-
-/// From this level on, scripted rules can offer forms. The replicas of older builds accept only listed choices.
-pub const FORMS_LEVEL: u32 = 9;
+pub(crate) const SPREAD_LEVEL: u32 = 8;
 
 /// From this level on, logins and revocations are stored in the records, and limited per player.
 pub(crate) const STORED_LOGINS_LEVEL: u32 = 10;
@@ -139,40 +137,40 @@ pub(crate) const UNRATED_BOTS_LEVEL: u32 = 11;
 
 /// From this level on, a battle can be played by correspondence. The replicas of older builds also know no optional
 /// choices, increments or losses on timeout.
-pub const CORRESPONDENCE_LEVEL: u32 = 11;
+pub(crate) const CORRESPONDENCE_LEVEL: u32 = 11;
 
 /// From this level on, events can be written to the outbox of webhooks.
-pub const WEBHOOKS_LEVEL: u32 = 11;
+pub(crate) const WEBHOOKS_LEVEL: u32 = 11;
 
 /// From this level on, a player can have an external id.
 pub(crate) const EXTERNAL_IDS_LEVEL: u32 = 11;
 
 /// From this level on, a stored pack can be larger, for its assets.
-pub const ASSETS_LEVEL: u32 = 11;
+pub(crate) const ASSETS_LEVEL: u32 = 11;
 
 /// From this level on, the steps of scripted battles are stored with a fingerprint or their result, and a new battle
 /// draws from a cryptographic generator.
-pub const STEPS_LEVEL: u32 = 12;
+pub(crate) const STEPS_LEVEL: u32 = 12;
 
 /// From this level on, each asset is stored once, and packs share it.
-pub const SHARED_ASSETS_LEVEL: u32 = 12;
+pub(crate) const SHARED_ASSETS_LEVEL: u32 = 12;
 
 /// From this level on, stored data can have another number of seats than two.
 pub(crate) const SEATS_LEVEL: u32 = 12;
 
 /// From this level on, a new scripted battle follows the rules for results in docs/battles.md, and restores and bans
 /// are completed as docs/backup.md and docs/privacy.md describe.
-pub const RESULTS_LEVEL: u32 = 13;
+pub(crate) const RESULTS_LEVEL: u32 = 13;
 
 /// From this level on, a studio's backend can start and manage battles, and failed webhooks are kept.
-pub const BACKEND_LEVEL: u32 = 13;
+pub(crate) const BACKEND_LEVEL: u32 = 13;
 
 /// From this level on, a spectator can join a persistent room during its battle.
-pub const LATE_SPECTATORS_LEVEL: u32 = 13;
+pub(crate) const LATE_SPECTATORS_LEVEL: u32 = 13;
 
 /// From this level on, the players of an ended battle can agree on a rematch outside a private room, and the host of a
 /// persistent room can be ready.
-pub const REMATCH_LEVEL: u32 = 13;
+pub(crate) const REMATCH_LEVEL: u32 = 13;
 
 /// From this level on, the battle that a shared link has led to is recorded.
 pub(crate) const LINKS_LEVEL: u32 = 13;
@@ -181,20 +179,20 @@ pub(crate) const LINKS_LEVEL: u32 = 13;
 pub(crate) const LOST_SOCKET_LEVEL: u32 = 13;
 
 /// From this level on, a pack can run in Node.js, and a node needs the engines that are in use.
-pub const ENGINES_LEVEL: u32 = 13;
+pub(crate) const ENGINES_LEVEL: u32 = 13;
 
 /// From this level on, a battle can have another number of seats than two, sides, and options.
-pub const SEATING_LEVEL: u32 = 13;
+pub(crate) const SEATING_LEVEL: u32 = 13;
 
 /// From this level on, all starts follow docs/starts.md, a private room keeps its seats and bots, a battle can have its
 /// own grace period and sides that its rules have drawn, and an erasure lets the other players finish.
-pub const TABLES_LEVEL: u32 = 14;
+pub(crate) const TABLES_LEVEL: u32 = 14;
 
 /// From this level on, each ended battle has a result record, and a restore or a recovery begins an epoch.
-pub const EPOCH_LEVEL: u32 = 14;
+pub(crate) const EPOCH_LEVEL: u32 = 14;
 
 /// From this level on, the coordinator of a scripted battle is its owner, which alone runs its steps.
-pub const OWNER_LEVEL: u32 = 14;
+pub(crate) const OWNER_LEVEL: u32 = 14;
 
 /// From this level on, the defaults that need all nodes are in force. docs/upgrade.md lists them.
 pub const DEFAULTS_LEVEL: u32 = 15;

@@ -160,6 +160,7 @@ pub use battles::input::{
 pub use battles::outcome::{
     ABORTED, BattleResult, EXPIRED, EndReason, Outcome, Score, Standing, UNDECIDED,
 };
+pub use battles::version::BattleVersion;
 pub use battles::view::{EndView, RoomView, SeatView};
 pub use clock::{LogTime, WallTime};
 pub use codec::{Added, Blob, CodecError};
@@ -180,13 +181,7 @@ pub use ids::{
     RequestId, RoomId, RuleSetId, SessionId, SessionKey, SocketId, TokenId,
 };
 pub use inventory::Inventory;
-pub use levels::{
-    ASSETS_LEVEL, BACKEND_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, DEFAULTS_LEVEL,
-    ENGINES_LEVEL, EPOCH_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL, FORMS_LEVEL, LATE_SPECTATORS_LEVEL,
-    LATEST_LEVEL, OWNER_LEVEL, PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, REMATCH_LEVEL,
-    RESULTS_LEVEL, SCRIPTED_LEVEL, SEATING_LEVEL, SERVED_LEVEL_MIN, SHARED_ASSETS_LEVEL,
-    SPREAD_LEVEL, STEPS_LEVEL, TABLES_LEVEL, WEBHOOKS_LEVEL,
-};
+pub use levels::{DEFAULTS_LEVEL, FIRST_LEVEL, LATEST_LEVEL, SERVED_LEVEL_MIN};
 pub use networks::{InvalidNetwork, Network};
 pub use nodes::view::{NodeTable, NodeView};
 pub use packs::assets::{ASSET_CHUNK_BYTES, Asset, AssetList, AssetsView};

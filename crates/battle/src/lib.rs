@@ -26,7 +26,6 @@ pub mod rulesets;
 pub mod schema;
 pub mod scripted;
 pub mod selection;
-pub mod version;
 
 pub use arcadia::pack::Pack;
 pub use builtin::BuiltinEngine;

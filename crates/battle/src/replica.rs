@@ -23,8 +23,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_machine::{
-    Added, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId, RecordTurn, RoomId,
-    RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
+    Added, BattleSetup, BattleVersion, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId,
+    RecordTurn, RoomId, RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
 };
 
 pub use self::choices::{Choice, Offer};
@@ -42,7 +42,6 @@ use super::engine::{
     AnimationStart, Battle, BattleEngine, ChoiceResult, ClockSnapshot, Progress, Selection,
     SetupError, TimerConfig, TimerState, Viewer,
 };
-use super::version::BattleVersion;
 
 /// Maximum number of repeatable inputs (animations, ready, replaced choices) per seat and battle. The gateway rejects
 /// further ones, so that a player cannot exhaust [`serverv2_machine::limits::INPUTS_MAX`] to avoid a defeat.

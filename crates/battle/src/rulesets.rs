@@ -18,7 +18,8 @@ use std::sync::{Arc, LazyLock};
 
 use serde_json::{Map, Value as Json, json};
 use serverv2_machine::{
-    Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId, Seat, SeatRange, Seating,
+    BattleVersion, Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId, Seat,
+    SeatRange, Seating,
 };
 use serverv2_rules::Bundle;
 
@@ -28,7 +29,6 @@ use self::settings::RuleSetSettings;
 use self::team::TeamRules;
 use super::clocks::ClockRules;
 use super::manifest::PackError;
-use super::version::BattleVersion;
 
 /// Id that clients send to request the default rule set.
 const STANDARD: &str = "standard";

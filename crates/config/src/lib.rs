@@ -180,8 +180,6 @@ pub struct Settings {
     pub has_explicit_time_limits: bool,
     /// Whether anyone may spectate matchmade battles.
     pub public_battles: bool,
-    /// Whether the public lists of reports also have private and unlisted battles.
-    pub lists_private_reports: bool,
     /// How far spectators lag behind the players.
     pub spectator_delay: Duration,
     /// Grace period for reconnecting to a battle. With zero, a disconnected player loses immediately.
@@ -323,7 +321,6 @@ impl Settings {
             total_time_limit: Duration::ZERO,
             has_explicit_time_limits: false,
             public_battles: false,
-            lists_private_reports: false,
             spectator_delay: Duration::ZERO,
             disconnect_grace: Duration::ZERO,
             has_explicit_grace: false,

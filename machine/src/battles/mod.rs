@@ -10,6 +10,7 @@ pub(crate) mod outcome;
 pub(crate) mod presence;
 pub(crate) mod rooms;
 pub(crate) mod spectators;
+pub(crate) mod version;
 pub(crate) mod view;
 
 use std::sync::Arc;

@@ -14,8 +14,8 @@ use serde_json::Value as Json;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::{
-    BattleSetup, EndReason, Input, LeaveReason, LogTime, NanoId, Outcome, PerSeat, PlayerId, Seat,
-    Seats, Sides, WallTime,
+    BattleSetup, BattleVersion, EndReason, Input, LeaveReason, LogTime, NanoId, Outcome, PerSeat,
+    PlayerId, Seat, Seats, Sides, WallTime,
 };
 use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
@@ -53,7 +53,6 @@ use crate::engine::{
     Progress, Selection, SetupError, Sink, reason_on_wire,
 };
 use crate::rulesets::RuleSet;
-use crate::version::BattleVersion;
 
 /// Selection type for surrendering, in every game.
 const SURRENDER: &str = "surrender";

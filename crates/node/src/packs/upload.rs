@@ -156,7 +156,7 @@ impl Upload<'_> {
         let LocalPack { bundle, assets: files } = self.local.clone();
         let mut file = tempfile::spooled_tempfile_in(IN_MEMORY_BYTES_MAX, self.data_dir);
         let encoding = spawn_blocking(move || {
-            stored::encode(&bundle, &AssetFiles::default(), &mut file)?;
+            stored::encode(&bundle, &mut file)?;
             file.stream_position().map(|bytes| (file, bytes))
         });
         let rules = encoding.await.map_err(io::Error::from)??;

@@ -6,7 +6,7 @@ use serverv2_battle::engine::forms::too_long;
 use serverv2_battle::engine::{ChoiceResult, Selection};
 use serverv2_battle::host::{ForwardedChoice, Verdict};
 use serverv2_battle::replica::{Choice, InputResult};
-use serverv2_machine::{Input, Numbered, Reply, RoomId, SERVED_LEVEL_MIN, Seat};
+use serverv2_machine::{Input, Numbered, Reply, RoomId, Seat};
 use serverv2_raft::{CommandOutcome, ProposeError};
 use tokio::time::timeout;
 
@@ -49,7 +49,7 @@ impl Service {
             return self.forward_choice(req, room, choice, value["type"] == "surrender").await;
         }
         let input = self.query_replica(room, worker_deadline(), move |replica| {
-            replica.ok_or(TOO_LATE)?.resolve(choice, SERVED_LEVEL_MIN).map_err(Error::Choice)
+            replica.ok_or(TOO_LATE)?.resolve(choice).map_err(Error::Choice)
         });
         match req.await_replica(input).await.flatten() {
             Ok(input) => self.propose_input(req, room, input).await,

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::OnceLock;
 
 use serde_json::value::RawValue;
-use serverv2_machine::{Blob, Input, LeaveReason, NumberedInput, Seat};
+use serverv2_machine::{BattleVersion, Blob, Input, LeaveReason, NumberedInput, Seat};
 use serverv2_rules::record::StepTime;
 use serverv2_rules::{
     Reply as _, RulesCommand, RulesError, RulesReply, Viewer as RulesViewer, Views,
@@ -21,7 +21,6 @@ use crate::engine::owned::{
     TranscriptKey, ViewTexts,
 };
 use crate::engine::{CallContext, Viewer, Visible as _};
-use crate::version::BattleVersion;
 
 /// The part of a battle that only matters with an owner.
 #[derive(Default)]

@@ -3,9 +3,8 @@
 //! A stored battle is replayed from its first input, and has to reach the same messages, clocks and result. Each later
 //! change to how rules are run is therefore a question here, and the answer never changes during a battle.
 
-use serverv2_machine::{
-    BattleSetup, DEFAULTS_LEVEL, OWNER_LEVEL, RESULTS_LEVEL, STEPS_LEVEL, TABLES_LEVEL,
-};
+use super::input::BattleSetup;
+use crate::levels::{DEFAULTS_LEVEL, OWNER_LEVEL, RESULTS_LEVEL, STEPS_LEVEL, TABLES_LEVEL};
 
 /// The version of a battle's behaviour. A battle of the built-in game has the first, whenever it began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
