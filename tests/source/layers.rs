@@ -106,8 +106,24 @@ fn modules_have_no_import_cycles() {
     let dirs = source_dirs();
     assert!(dirs.len() > 10, "too few crates found");
     for dir in dirs {
-        assert_eq!(cycles(imports_in(&dir)), Imports::new(), "import cycle in {}", dir.display());
+        let mut imports = imports_in(&dir);
+        // The state machine's features are parts of one state, and call each other.
+        imports.retain(|it, _| !dir.ends_with("machine/src") || MACHINE_BASE.contains(&&**it));
+        assert_eq!(cycles(imports), Imports::new(), "import cycle in {}", dir.display());
     }
+}
+
+const MACHINE_BASE: [&str; 9] =
+    ["clock", "codec", "ids", "levels", "limits", "networks", "ord_map", "records", "seats"];
+
+#[test]
+fn state_machine_has_its_base_below_the_features_and_replay_above_them() {
+    let imports = imports_in(&root().join("machine/src"));
+    for base in MACHINE_BASE {
+        assert!(imports[base].iter().all(|it| MACHINE_BASE.contains(&&**it)), "{base}");
+    }
+    let importers = imports.iter().filter(|(_, all)| all.contains("replay"));
+    assert_eq!(Vec::from_iter(importers.map(|(module, _)| module)), ["commands"]);
 }
 
 #[test]

@@ -158,7 +158,7 @@ fn event_names_are_defined_in_one_file() {
 #[test]
 fn only_code_for_two_players_names_a_seat() {
     // The encoding, the built-in engine, and released formats with the columns A and B.
-    let exempt = "src/seats.rs /released /ids.rs /builtin /queries.rs /inspect.rs test fuzz /sim/";
+    let exempt = "src/seats/ /replay/ /ids.rs /builtin /queries.rs /inspect.rs test fuzz /sim/";
     let mut found = Vec::new();
     for source in
         sources().iter().filter(|it| !exempt.split(' ').any(|part| it.path.contains(part)))
