@@ -152,6 +152,8 @@ impl World<'_> {
         let keep_entries = rng.random_range(KEEP_ENTRIES);
         let sync_ms = 1..rng.random_range(SYNC_MS);
         let partitions = Partitions::default();
+        // The node that activates the first pack raises the feature level. Without one, the clients do.
+        let has_pack = seed.is_multiple_of(2) && !Generator::new(seed).is_replayed();
         let mut disks = BTreeMap::new();
         for node in 1..=nodes {
             let disk = Disk::new(rng.random());
@@ -160,8 +162,7 @@ impl World<'_> {
             let peers = (1..=nodes).map(|peer| (NodeId(peer), net::address(peer))).collect();
             let config = NodeConfig {
                 peers,
-                // The node that activates the first pack raises the feature level. Without one, the clients do.
-                packs: Vec::from_iter(seed.is_multiple_of(2).then(builtin_pack)),
+                packs: Vec::from_iter(has_pack.then(builtin_pack)),
                 engines: vec![engine()],
                 cluster_secret: ClusterSecret("a secret of the simulation".into()),
                 snapshot_entries,
