@@ -81,6 +81,7 @@ struct EndData {
     #[schema(inline, required = true)]
     winner: Option<EventPlayer>,
     #[serde(flatten)]
+    #[schema(inline)]
     result: WireResult,
     report_id: String,
     /// Empty if the battle has no result record.

@@ -92,6 +92,7 @@ pub struct BackendResult {
     /// In the order of the seats. Empty if the battle was aborted.
     pub places: Vec<Place>,
     #[serde(flatten)]
+    #[schema(inline)]
     result: WireResult,
     /// What became of each seat. Empty if the battle has no result record.
     #[serde(default)]
