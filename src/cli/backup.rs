@@ -13,9 +13,9 @@ use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{NodeId, WallTime};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::control::space::SparingWriter;
-use serverv2_node::rest::apply_erasures_at_start;
 use serverv2_node::server::rehearsal;
 use serverv2_raft::{BackupMetadata, CheckedBackup, OfflineError};
+use serverv2_service::erasure::apply_erasures_at_start;
 use serverv2_stores::credentials::restore_secret;
 
 use super::BAD_SETTINGS;

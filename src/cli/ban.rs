@@ -6,9 +6,9 @@ use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
 use serverv2_base::system::output::print;
 use serverv2_base::text::time::{InvalidDuration, parse_seconds};
-use serverv2_gateway::auth::bans::{BAN_DURATION_MAX, Bans};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, BanSubject, PutBanRequest};
+use serverv2_service::bans::{BAN_DURATION_MAX, Bans};
 
 use super::confirm;
 use super::operate::{Target, is_json, print_json, print_success, with_target};

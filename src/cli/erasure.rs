@@ -11,7 +11,7 @@ use serverv2_base::system::output::print;
 use serverv2_machine::{ErasedId, RoomId};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, ErasureStatus};
-use serverv2_node::rest::parse_erasures;
+use serverv2_service::erasure::parse_erasures;
 use tokio::time::{Instant, sleep};
 
 use super::confirm;

@@ -4,7 +4,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use hyper::Method;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, OtherPlayer, PlayerDetails};
-use serverv2_node::rest::Explained;
+use serverv2_service::explanation::Explained;
 
 use super::inspect::{ID, join_path};
 use super::operate::{Target, print_success, with_target};

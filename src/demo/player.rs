@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use serverv2_gateway::socketio::bots::strongest_choice;
+use serverv2_service::bots::strongest_choice;
 
 use super::DemoError;
 use super::cluster::{DemoCluster, eventually};

@@ -73,7 +73,7 @@ impl Transcript {
     /// Handles a node's log line, and prints it if it is the first report of an effect.
     pub(super) fn node_line(&self, node: u64, line: &str) {
         let Ok(entry) = serde_json::from_str::<Json>(line) else { return };
-        if entry["target"] != serverv2_gateway::socketio::dispatcher::TRANSCRIPT {
+        if entry["target"] != serverv2_service::dispatcher::TRANSCRIPT {
             return;
         }
         let (Some(index), Some(text)) = (entry["raft.index"].as_u64(), entry["message"].as_str())

@@ -60,6 +60,18 @@ pub(crate) fn forbid_extra_keys(value: &mut Value) {
             {
                 object.entry("additionalProperties").or_insert(json!(false));
             }
+            // Each part of a flattened struct admits the keys of the others.
+            if let Some(Value::Array(parts)) = object.get_mut("allOf") {
+                let all = parts.iter().filter_map(|it| it["properties"].as_object());
+                let keys: Vec<String> = all.flat_map(|it| it.keys().cloned()).collect();
+                for own in
+                    parts.iter_mut().filter_map(|it| it.get_mut("properties")?.as_object_mut())
+                {
+                    for key in &keys {
+                        own.entry(key.as_str()).or_insert(json!(true));
+                    }
+                }
+            }
             object.values_mut().for_each(forbid_extra_keys);
         }
         Value::Array(values) => values.iter_mut().for_each(forbid_extra_keys),

@@ -86,7 +86,7 @@ test('a correspondence battle sends its start, turns and end, signed with both s
   const common = { roomId, ruleSetId: 'days', isCorrespondence: true, players, reference: null }
   const turn = seat => ({ ...common, player: players[seat], deadline: events[seat + 1].data.deadline })
   const seats = players.map(({ id }) => ({ playerId: id, status: 'played', rating: null }))
-  const end = { ...common, winner: players[1], reason: 'said so', isAborted: false, seats, isFinal: true, reportId: events[3].data.reportId }
+  const end = { ...common, winner: players[1], winnerId: bob.id, endedAt: events[3].timestamp, reason: 'said so', isAborted: false, seats, isFinal: true, reportId: events[3].data.reportId }
   assert.deepEqual(events.map(({ data }) => data), [common, turn(0), turn(1), end])
   assert.equal(Math.round((Date.parse(turn(1).deadline) - Date.parse(events[2].timestamp)) / 3_600_000), 72)
   for (const { body, headers, url } of events) {

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serverv2_battle::clocks::{ANIMATIONS_MAX, ANIMATIONS_PER_TURN_MAX, PAUSE_PER_TURN_MAX_MS};
 use serverv2_battle::replica::SEAT_OPTIONAL_INPUTS_MAX;
-use serverv2_gateway::socketio::spectator_replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
 use serverv2_machine::limits::{
     ADDED_TIME_MAX_MS, ADJUSTMENTS_MAX, BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX,
     CODE_RESEND_MS, CODE_TRIES_MAX, CODE_WINDOWS_MAX, CODES_MAX, CORRESPONDENCE_PER_PLAYER_MAX,
@@ -13,6 +12,7 @@ use serverv2_machine::limits::{
     PRIVATE_ROOMS_PER_PLAYER_MAX, REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SECRET_IDS_MAX,
     SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
+use serverv2_service::spectators::replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
 
 use super::{LimitRow, bytes, count, setting_default, time};
 

@@ -3,12 +3,12 @@
 use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
 use serverv2_gateway::socketio::admission::CONNECT_ATTEMPTS_MAX;
 use serverv2_gateway::socketio::arguments::EVENT_BYTES_MAX;
-use serverv2_gateway::socketio::guesses::{ADDRESS_GUESSES_MAX, PLAYER_GUESSES_MAX};
 use serverv2_gateway::socketio::heartbeat::SILENCE_TIMEOUT;
 use serverv2_gateway::socketio::inbox::{BYTES_PER_TOKEN, INBOX_MAX, UNHANDLED_PER_TOKEN};
 use serverv2_gateway::socketio::interceptor::UPGRADE_TIMEOUT;
 use serverv2_gateway::socketio::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};
 use serverv2_gateway::sockets::rate_limiter::OVERRUN_EVENTS_MAX;
+use serverv2_service::private_rooms::guesses::{ADDRESS_GUESSES_MAX, PLAYER_GUESSES_MAX};
 
 use super::{LimitRow, bytes, count, setting_default, time};
 

@@ -26,6 +26,7 @@ const ERROR_CODE_PATHS: &[&str] = &[
     "crates/node/src/pages/console.rs",
     "crates/node/src/control",
     "crates/gateway/src/socketio",
+    "crates/gateway/src/sockets/errors.rs",
     "crates/node/src/operator",
     "crates/node/src/rest",
     "machine/src/applied.rs",

@@ -1,5 +1,3 @@
 //! What the handshake remembers about the clients that it admits.
 
 pub mod guests;
-
-pub use serverv2_service::bans;

@@ -36,10 +36,6 @@ use serverv2_stores::redis::blacklist::Blacklist;
 use tokio::sync::Semaphore;
 use tracing::debug;
 
-pub use serverv2_service::private_rooms::guesses;
-pub use serverv2_service::spectators::replicas as spectator_replicas;
-pub use serverv2_service::{bots, dispatcher};
-
 pub use crate::sockets::extended::SessionClosing;
 pub use crate::sockets::rate_limiter::EventRate;
 pub use crate::sockets::traffic::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};

@@ -1,6 +1,7 @@
 //! The shared state of the routes. Handlers receive only an `Arc<App>`, which `server/start.rs` assembles.
 
 mod actor;
+pub mod bodies;
 pub(crate) mod language;
 pub mod rates;
 
@@ -29,13 +30,13 @@ use serverv2_stores::redis::mirror::Mirror;
 use serverv2_stores::reports::LocalReports;
 
 pub(crate) use self::actor::Operator;
+use self::bodies::BodyBudget;
 use self::rates::RateLimits;
 use crate::balance::Balance;
 use crate::balance::registry::Registration;
 use crate::history::History;
 use crate::mail::Mailer;
 use crate::metrics::{LocalMetrics, MetricSources};
-use crate::rest::BodyBudget;
 
 /// The [`Components`] behind a trait object. Otherwise the compiler proves that every one of their fields is `Send` and
 /// `Sync` again for each handler, which takes a quarter of this crate's build time.

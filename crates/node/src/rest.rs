@@ -60,10 +60,7 @@ use normalise::PathNormaliser;
 
 pub use crate::app::App;
 use crate::app::{Operator, language};
-pub use body::BodyBudget;
 pub(crate) use first_use::with_first_use;
-pub use serverv2_service::erasure::{apply_erasures_at_start, parse_erasures};
-pub use serverv2_service::explanation::Explained;
 pub(crate) use sessions::admin_label;
 pub use starting::starting_router;
 pub(crate) use starting::with_exclusion;

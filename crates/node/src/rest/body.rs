@@ -24,7 +24,6 @@ mod charset;
 mod coding;
 pub mod receive;
 
-pub use receive::BodyBudget;
 use receive::{BodyKind, ReceivedBody};
 
 /// The value of a top-level body field.

@@ -26,12 +26,12 @@ use tokio::time::sleep;
 
 use super::prepare::Prepared;
 use super::rehearsal;
+use crate::app::bodies::BodyBudget;
 use crate::app::rates::RateLimits;
 use crate::app::{App, Components};
 use crate::balance::Balance;
 use crate::balance::registry::{InstanceMetadata, Registration};
 use crate::history::History;
-use crate::rest::BodyBudget;
 use crate::{packs, webhooks};
 
 /// Interval between readiness checks.

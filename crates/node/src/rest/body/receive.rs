@@ -18,30 +18,14 @@ use tokio::time::timeout;
 
 use super::coding::ContentCoding;
 use super::{ApiError, charset, malformed};
+pub use crate::app::bodies::BODIES_KIB_MAX;
 use crate::rest::App;
 
-/// Memory budget for all bodies being read, in addition to each body's free allowance.
-pub const BODIES_KIB_MAX: usize = 128 * 1024;
 /// Allowance per body that is not charged to the budget. It exceeds what our clients send, so a few huge bodies cannot
 /// lock other clients out.
 const ALLOWANCE_BYTES: usize = 4 * 1024;
 /// Timeout for receiving a whole body.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Number of bodies decompressed concurrently. Each needs a window of up to 16 MiB.
-const DECOMPRESS_CONCURRENCY: usize = 2;
-
-/// The shared limits for bodies that are being read.
-pub struct BodyBudget {
-    kib: Arc<Semaphore>,
-    decompressing: Arc<Semaphore>,
-}
-
-impl Default for BodyBudget {
-    fn default() -> Self {
-        let kib = Arc::new(Semaphore::new(BODIES_KIB_MAX));
-        Self { kib, decompressing: Arc::new(Semaphore::new(DECOMPRESS_CONCURRENCY)) }
-    }
-}
 
 /// One body's share of the memory budget.
 struct BodyReservation {
@@ -179,6 +163,7 @@ async fn decompress(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::app::bodies::BodyBudget;
 
     #[test]
     fn large_bodies_share_budget_and_small_ones_always_fit() {
