@@ -151,7 +151,7 @@ impl Gateway {
             Event::SubmitPlayerSelection => service.choose(req, payload, prompt).await,
             Event::StartAnimation => self.start_animation(req, payload).await,
             Event::EndAnimation | Event::ReportAnimationEnd => {
-                self.end_animation(req, payload).await
+                self.end_animation(req, payload).await;
             }
             Event::GetState
             | Event::GetAvailableSelection
@@ -165,7 +165,7 @@ impl Gateway {
                 req.responder.left_spectate();
             }
             _ if event.is_correspondence_event() => {
-                self.handle_correspondence_event(req, payload).await
+                self.handle_correspondence_event(req, payload).await;
             }
             _ => self.handle_private_room_event(req, payload).await,
         }

@@ -135,7 +135,7 @@ impl serverv2_service::Responder for Responder {
         match (self.event, reply) {
             (Event::JoinMatchmaking, Reply::Queued(_)) => self.success(Status::QUEUED),
             (Event::CancelMatchmaking | Event::CancelCorrespondence, Reply::Done(_)) => {
-                self.success(Status::CANCELED)
+                self.success(Status::CANCELED);
             }
             (Event::DeclineRematch, Reply::Done(_)) => self.success(Status::DECLINED),
             (Event::OpenBattle, Reply::Done(_)) => self.success(Status::new("OPENED")),

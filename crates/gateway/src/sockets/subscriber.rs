@@ -64,7 +64,7 @@ impl Socket for LocalSocket {
                 self.push(Push::MatchSuccess, &Envelope::Success { data });
             }
             Notice::Entered(room, setup) => {
-                self.push_extended(Push::BattleDetails, &BattleDetails::new(room, setup))
+                self.push_extended(Push::BattleDetails, &BattleDetails::new(room, setup));
             }
             Notice::Presence(disconnected_player_id, Some(grace_time_remaining)) => self.push(
                 Push::OpponentDisconnected,
@@ -85,7 +85,7 @@ impl Socket for LocalSocket {
                 self.push(Push::MatchmakingError, &Envelope::<()>::Error(error));
             }
             Notice::CorrespondenceChanged => {
-                self.push_extended(Push::CorrespondenceChanged, &Map::new())
+                self.push_extended(Push::CorrespondenceChanged, &Map::new());
             }
             Notice::PrivateRoom(changed) => {
                 for event in events_for(changed, &self.session, self.is_extended) {
@@ -108,7 +108,7 @@ impl Socket for LocalSocket {
                 );
             }
             Notice::Ended(players, outcome, reason) => {
-                self.push(Push::BattleEvent, &bare_end(players, outcome, reason))
+                self.push(Push::BattleEvent, &bare_end(players, outcome, reason));
             }
         }
     }

@@ -314,7 +314,7 @@ impl SpectatorReplica {
                 let players = self.feed.replica.setup().player_ids();
                 let reason = self.feed.replica.battle().scripted_end_reason();
                 socket.while_watching(room, || {
-                    socket.notify(Notice::Ended(&players, Some(outcome), reason))
+                    socket.notify(Notice::Ended(&players, Some(outcome), reason));
                 });
             }
             self.spectators.push(socket);
@@ -373,7 +373,7 @@ impl SpectatorReplica {
             let players = self.feed.replica.setup().player_ids();
             for socket in &sockets {
                 socket.while_watching(room, || {
-                    socket.notify(Notice::Ended(&players, None, closing.reason))
+                    socket.notify(Notice::Ended(&players, None, closing.reason));
                 });
             }
         }
