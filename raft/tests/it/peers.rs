@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{Digest, NodeId, PackRef, PlayerId};
+use serverv2_machine::{Digest, NodeId, PackRef, PlayerId, Rejection};
 use serverv2_raft::{Cluster, ClusterSecret, EffectFeed, NodeConfig, NodeStatus, ProposeError};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
@@ -141,8 +141,9 @@ pub(crate) async fn eventually<T>(what: &str, mut check: impl FnMut() -> Option<
 pub(crate) async fn create_with_retry(node: &Cluster, number: u8) {
     loop {
         match node.propose(create(number), None).await {
-            Ok(_) | Err(ProposeError::Rejected(_)) => return,
-            Err(ProposeError::Busy | ProposeError::Unknown) => {}
+            Ok(_) | Err(ProposeError::Rejected(Rejection::PlayerExists)) => return,
+            // On a busy host, the node may be marked dead for a moment.
+            Err(ProposeError::Busy | ProposeError::Unknown | ProposeError::Rejected(_)) => {}
             Err(error) => panic!("{error}"),
         }
     }
