@@ -116,7 +116,12 @@ async fn battle(app: &App, id: RoomId) -> Result<Value, StatusCode> {
     let players: Vec<_> =
         battle.players.iter().map(|it| json!({"id": it.id, "name": it.name})).collect();
     let result = battle.result.map(|it| {
-        json!({"winner": it.winner_id, "reason": it.reason, "isAborted": it.is_aborted, "places": it.places, "sides": it.sides, "seats": it.seats})
+        let mut result = json!(*it);
+        result["winner"] = json!(it.winner_id);
+        // The backend's form has these beside the result.
+        result["places"] = json!(it.places);
+        result["seats"] = json!(it.seats);
+        result
     });
     let audience = app.cluster.read(|machine, records| machine.audience(records, id)).value;
     Ok(json!({
