@@ -1,7 +1,7 @@
 //! The ways to start a battle, and the rules that each of them follows (docs/starts.md).
 //!
 //! A rule is about one player ([`Machine::check_player`]) or between two ([`Machine::check_pair`]). Every origin calls
-//! both, so a new rule needs no code elsewhere. What differs between origins is a field of [`Policy`].
+//! both, so a new rule is checked in one place. What differs between origins is a field of [`Policy`].
 //!
 //! | The rules are checked | If one refuses |
 //! |---|---|
