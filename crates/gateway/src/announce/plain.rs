@@ -21,8 +21,6 @@ const LEGACY_EXTENSION: i8 = 0;
 const ERA_MS: i64 = 146_097 * 86_400_000;
 /// Maximum distance of a JavaScript date from the Unix epoch, in milliseconds.
 const DATE_MS_MAX: i64 = 8_640_000_000_000_000;
-/// Number of 400-year cycles to add so that every valid date falls after the Unix epoch.
-const ERAS: i64 = 700;
 
 /// Converts a value to the form that clients receive. Returns `None` for `undefined`.
 pub(super) fn for_client(value: &Value) -> Option<Value> {
@@ -91,9 +89,10 @@ fn date(ms: i64) -> Option<String> {
     if !(-DATE_MS_MAX..=DATE_MS_MAX).contains(&ms) {
         return None;
     }
-    let shifted = iso_timestamp(WallTime(u64::try_from(ms + ERAS * ERA_MS).ok()?));
+    // The calendar repeats, so the date is formatted in the cycle that begins with the Unix epoch.
+    let shifted = iso_timestamp(WallTime(ms.rem_euclid(ERA_MS).unsigned_abs()));
     let (year, rest) = shifted.split_once('-')?;
-    let year = year.parse::<i64>().ok()? - ERAS * 400;
+    let year = year.parse::<i64>().ok()? + ms.div_euclid(ERA_MS) * 400;
     Some(match year {
         0..=9_999 => format!("{year:04}-{rest}"),
         _ => format!("{year:+07}-{rest}"),
