@@ -5,13 +5,6 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::{Client, ClientBuilder, Server, TestBattle, TestPlayer, eventually};
 
-/// Waits until the feature level is raised. Before that, the Raft log only tracks a session's newest socket.
-async fn wait_until_upgraded(cluster: &TestCluster) {
-    let is_logged =
-        async || cluster.nodes.iter().any(|node| node.has_logged("raised the feature level"));
-    eventually("the feature level to be raised", is_logged, |is_logged| *is_logged).await;
-}
-
 /// No grace period: a player that is considered disconnected loses immediately.
 const NO_GRACE: (&str, &str) = ("DISCONNECT_GRACE_PERIOD_TTL", "0");
 
@@ -131,7 +124,6 @@ enum NodeLoss {
 async fn lose_node_of_newer_tabs(loss: NodeLoss) {
     let without_grace = |_, options: Options| options.env(NO_GRACE.0, NO_GRACE.1);
     let (mut cluster, links) = TestCluster::start_with_links(without_grace).await;
-    wait_until_upgraded(&cluster).await;
     let leader = cluster.leader(0).await;
     let [surviving, lost] = [leader, (leader + 1) % 3];
     let battle = TestBattle::started_on(&cluster.nodes[surviving], &cluster.nodes[surviving]).await;
@@ -176,7 +168,6 @@ async fn older_tab_takes_over_when_newer_tabs_node_is_partitioned() {
 #[tokio::test]
 async fn older_tab_continues_when_a_newer_tab_on_another_node_closes() {
     let cluster = TestCluster::start_with(|_, options| options.env(NO_GRACE.0, NO_GRACE.1)).await;
-    wait_until_upgraded(&cluster).await;
     let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     let prompt = battle.attack_once(-1).await;
     duplicate(&battle.a, &cluster.nodes[2]).await.leave().await;

@@ -13,9 +13,10 @@ const ROUNDS = 5
 const MATCH_PATH = [
   'gateway/src/socketio/inbox.rs',
   'gateway/src/socketio/matchmaking.rs',
-  'gateway/src/socketio/dispatcher.rs',
-  'gateway/src/socketio/dispatcher/acks.rs',
-  'gateway/src/socketio/dispatcher/subscriptions.rs',
+  'service/src/matchmaking.rs',
+  'service/src/dispatcher.rs',
+  'service/src/commit/acks.rs',
+  'service/src/dispatcher/subscriptions.rs',
   'gateway/src/sockets/socket.rs',
   'battle/src/host.rs',
   'battle/src/host/mailbox.rs',

@@ -46,7 +46,7 @@ tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 # Optimise, but keep the overflow checks. That build takes minutes, so a short run uses the binaries of `make test`.
 optimised=()
-for crate in base battle config gateway machine node raft storage stores testkit; do
+for crate in base battle config gateway machine node raft service storage stores testkit; do
     ((seconds < 60)) || optimised+=(--config "profile.dev.package.serverv2-$crate.opt-level=1")
 done
 declare -A chosen=() binaries=()
