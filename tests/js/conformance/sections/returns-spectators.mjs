@@ -43,10 +43,12 @@ const withBattle = (start, work) => async () => {
 
 /** Plays a turn, and checks that `cy` gets nothing of it. Returns the sequence id of the next prompt. */
 async function playsUnseen({ a, b, asked, cy, witness }) {
+  // A turn may have timed out while `cy` still watched.
+  const seen = cy.connection.count('battleEvent', isType('TURN_START'))
   const next = await turn(a, b, asked)
   await witness.type('TURN_ACTION', asked)
   await cy.ok('getServerState')
-  assert.equal(cy.connection.count('battleEvent', isType('TURN_START')), 0)
+  assert.equal(cy.connection.count('battleEvent', isType('TURN_START')), seen)
   return next
 }
 
