@@ -40,12 +40,19 @@ impl Draw<'_> {
             session: view.session.clone(),
             room: room.id,
             input: Input::Ready(seat),
+            reading: Added::default(),
         })
     }
 
     fn selection(&self, by: Seat) -> Input {
         let number = self.log.selections.replace(self.log.selections.get() + 1);
         Input::Select(by, format!("{number:x<0$}", self.size(1, SELECTION_BYTES_MAX)).into())
+    }
+
+    pub(crate) fn reading(&self) -> AddedReading {
+        let choice = Reading::Choice { used_ms: self.ms(), allowance_ms: self.ms() as u32 };
+        let reading = self.of([None, Some(choice), Some(Reading::Exhausted)]);
+        Added(reading.filter(|_| self.machine.has_witnesses() || self.errs()))
     }
 
     pub(crate) fn append_input(&self) -> Option<AppendInput> {
@@ -62,7 +69,7 @@ impl Draw<'_> {
             }
             _ => self.selection(by),
         };
-        Some(AppendInput { session, room, input })
+        Some(AppendInput { session, room, input, reading: self.reading() })
     }
 
     /// Draws a step of a replica that may be a little behind.
@@ -95,6 +102,7 @@ impl Draw<'_> {
             after,
             input,
             step: OwnedStep { origin: None, fingerprint, result },
+            reading: self.reading(),
         })
     }
 

@@ -82,7 +82,7 @@ table! { |d|
         1 SetAccountsLocation = d.accounts_location();
         8 OpenSession = d.internal()?.open_session(d.player());
         8 OpenExternalSession { open: d.external()?.open_session(d.player()), name: d.name() };
-        9 CloseSession = d.socket().map(|(session, socket)| CloseSession { session, socket, grace_ms: d.ms() })?;
+        9 CloseSession = d.socket().map(|(session, socket)| CloseSession { session, socket, grace_ms: d.ms(), was_isolated: Added(d.machine.has_witnesses() && d.one_in(4)) })?;
         1 EndSessions { player: d.player(), session: d.of([None, Some(d.session()?.session)]), grace_ms: d.ms() };
         1 SetReports { enabled: !d.one_in(4) };
         6 StoreReport = d.store_report()?;
@@ -146,11 +146,13 @@ table! { |d|
         4 SuspendBattle { room: d.after()?.0, credit_ms: d.ms() as u32, has_failed: d.one_in(2) };
         12 ResumeBattle = d.resume_battle()?;
         1 ReassignBattles = d.pick(d.machine.nodes()).map(|it| ReassignBattles { node: it.id, incarnation: it.incarnation })?;
+        4 Serving { behind_ms: d.ms() as u32 };
+        3 HoldAbsentSeats { since_ms: d.ms() as u32 };
         2 LimitBattles { limit: d.one_in(3).then(|| u32::from(d.one_in(2))) };
         2 MoveBattles { to: d.pick(d.machine.nodes())?.id, count: 2 };
         14 ConfirmStep = d.confirm_step()?;
         2 AbandonBattle = d.socket().map(|(session, socket)| AbandonBattle { session, socket })?;
-        2 TickBattle = d.after().map(|(room, after)| TickBattle { room, after })?;
+        2 TickBattle = d.after().map(|(room, after)| TickBattle { room, after, reading: d.reading() })?;
         1 AbortBattle = d.after().map(|(room, after)| AbortBattle { room, after })?;
         2 FailBattle = d.after().map(|(room, after)| FailBattle { room, after, why: d.text(FAILURE_BYTES_MAX) })?;
         3 EndBattleWithReason { end: d.end_battle()?, reason: d.text(END_REASON_BYTES_MAX) };

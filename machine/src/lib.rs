@@ -163,7 +163,7 @@ pub use battles::outcome::{
 pub use battles::version::BattleVersion;
 pub use battles::view::{EndView, RoomView, SeatView};
 pub use clock::{LogTime, WallTime};
-pub use codec::{Added, Blob, CodecError};
+pub use codec::{Added, Blob, CodecError, with_fields_of};
 pub use commands::*;
 pub use correspondence::invitations::Invitation;
 pub use correspondence::{CorrespondenceRow, CorrespondenceView, News, Turn};

@@ -68,8 +68,19 @@ pub const STEP_RESULTS_BYTES_MAX: usize = 5 * 1024 * 1024;
 /// Maximum number of clock pauses and resumes per seat of a battle. Further pauses are rejected.
 pub const PAUSES_MAX: usize = 64;
 
-/// Most time before a suspension that is not charged to the players, in milliseconds. It covers the time that the cluster
-/// takes to notice a hung owner.
+/// Interval at which a node with live battles or their players commits [`Serving`](crate::Serving).
+pub const SERVING_INTERVAL_MS: u64 = 1_000;
+/// Most time per seat and battle that is given back for waits that the player could have provoked: for refusals, queries
+/// and changes of node.
+pub const ALLOWANCE_MS: u32 = 20_000;
+/// Maximum number of excuses per seat of a battle, after which none is added for a change of node.
+pub const EXCUSES_MAX: usize = 64;
+/// Longest time for which a player's deadlines are held after the server has lost their connection.
+pub const HOLD_MS: u32 = 60_000;
+/// Time after which a live battle that the server's trouble keeps from going on is aborted.
+pub const OUTAGE_MAX_MS: u64 = 300_000;
+/// Below feature level 15, the most time before a suspension that is not charged to the players, in milliseconds. It covers
+/// the time that the cluster takes to notice a hung owner.
 pub const OUTAGE_CREDIT_MAX_MS: u32 = 10_000;
 
 /// Number of nodes that try one step of a battle. It then stays among those, because it may itself be what kills

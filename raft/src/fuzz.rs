@@ -12,9 +12,9 @@ use openraft::vote::leader_id_adv::LeaderId;
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use serverv2_machine::{
-    AppendInput, Clocks, Command, CreatePlayer, DedupFloor, Entry, Incarnation, Input, JoinQueue,
-    LogTime, NanoId, NodeId, PlayerId, Proposal, RequestId, RoomId, Seat, SessionKey, Tick,
-    WallTime,
+    Added, AppendInput, Clocks, Command, CreatePlayer, DedupFloor, Entry, Incarnation, Input,
+    JoinQueue, LogTime, NanoId, NodeId, PlayerId, Proposal, RequestId, RoomId, Seat, SessionKey,
+    Tick, WallTime,
 };
 
 use crate::types::{Batch, LogEntry, LogId, Member, Membership, Vote};
@@ -172,7 +172,7 @@ fn command() -> impl Strategy<Value = Command> {
         }),
         (session(), id(), ".{0,100}").prop_map(|(session, room, text)| {
             let input = Input::Select(Seat::B, text.into());
-            AppendInput { session, room: RoomId(room), input }.into()
+            AppendInput { session, room: RoomId(room), input, reading: Added::default() }.into()
         }),
     ]
 }

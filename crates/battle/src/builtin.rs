@@ -180,8 +180,11 @@ impl BuiltinBattle {
     }
 
     /// Handles expired clocks: ends the battle if a player's total time has run out, and otherwise chooses for each
-    /// player whose turn time has.
+    /// player whose turn time has. If both have lost in the same instant, the battle is aborted.
     fn time_out(&mut self, step: &mut Step<'_>) {
+        if self.clocks.tied_losers().is_some() {
+            return self.stop();
+        }
         if let Some(loser) = self.clocks.loser() {
             return self.end(Outcome::lost_by(2, loser, EndReason::TotalTimeTimeout), step);
         }
@@ -332,8 +335,16 @@ impl Battle for BuiltinBattle {
         self.clocks.adjust(input, call.now);
     }
 
-    fn deadline(&self, seat: Seat) -> Option<LogTime> {
-        self.clocks.deadline(seat)
+    fn clock_state(&self) -> &Clocks {
+        &self.clocks
+    }
+
+    fn clock_state_mut(&mut self) -> &mut Clocks {
+        &mut self.clocks
+    }
+
+    fn is_aborted(&self) -> bool {
+        self.status == Status::Ended && self.outcome.is_none()
     }
 
     fn animations(&self) -> usize {

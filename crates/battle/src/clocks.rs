@@ -4,15 +4,21 @@
 //! battle next needs a tick. The accounting is exact even if that tick is late: an animation ends at its deadline, not
 //! when the deadline is noticed.
 //!
+//! Log time is an upper bound: `clocks/readings.rs` gives back what was not the player's.
+//!
 //! Animations are reported by untrusted clients, so they are limited in three ways: the number running at once, the
 //! number per turn and player, and the total paused time per turn. No animation starts once a limit is reached.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{Clocks as Limits, Input, LogTime, NanoId, PerSeat, Seat, Seats};
 
+pub use self::readings::Charge;
 pub use self::snapshots::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
+pub(crate) use self::stopwatch::Stopwatch;
 
+mod readings;
 mod snapshots;
+mod stopwatch;
 
 /// Maximum number of concurrent animations.
 pub const ANIMATIONS_MAX: usize = 8;
@@ -43,8 +49,9 @@ pub struct ClockRules {
     pub ignores_animations: bool,
 }
 
+/// The clocks of one battle.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Clocks {
+pub struct Clocks {
     limits: Limits,
     #[serde(default)]
     pub(crate) rules: ClockRules,
@@ -62,6 +69,9 @@ pub(crate) struct Clocks {
     animations_started: PerSeat<u32>,
     /// Time for which animations have paused the clocks this turn.
     paused_ms: u64,
+    /// Whether an input has had a reading or was an excuse.
+    #[serde(default)]
+    has_readings: bool,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -75,12 +85,21 @@ struct SeatClock {
     /// Time that the current choice has taken.
     #[serde(default)]
     spent_ms: i64,
+    /// Time that the earlier choices have taken. The next three fields are those of [`Charge`].
+    #[serde(default)]
+    earlier_ms: u64,
+    #[serde(default)]
+    changed_at: LogTime,
+    #[serde(default)]
+    confirmed_ms: u64,
+    #[serde(default)]
+    allowance_ms: u32,
     #[serde(default)]
     round_trip_ms: u16,
     /// Time that was added while the player was not on turn, for their next turn.
     #[serde(default)]
     added_ms: i64,
-    /// The clocks are paused until this time.
+    /// The clocks are paused until this time, for a holiday or a hold.
     #[serde(default)]
     holiday_until: LogTime,
     /// The battle goes on without this player, who has no time for any choice and cannot lose again.
@@ -103,6 +122,10 @@ impl Clocks {
             total_ms,
             has_moved: false,
             spent_ms: 0,
+            earlier_ms: 0,
+            changed_at: now,
+            confirmed_ms: 0,
+            allowance_ms: 0,
             round_trip_ms: 0,
             added_ms: 0,
             holiday_until: LogTime::default(),
@@ -118,6 +141,7 @@ impl Clocks {
             deferred: PerSeat::default(),
             animations_started: PerSeat::default(),
             paused_ms: 0,
+            has_readings: false,
         }
     }
 
@@ -185,7 +209,8 @@ impl Clocks {
                     limit_ms(if is_first { self.rules.first_move_s } else { self.limits.turn_s });
                 let limit = with_added(limit, std::mem::take(&mut seat.added_ms));
                 seat.turn_ms = if seat.has_left { 0 } else { limit };
-                seat.spent_ms = 0;
+                seat.end_choice(self.has_readings);
+                seat.changed_at = self.settled;
                 seat.phase = TimerPhase::Running;
             }
         }
@@ -200,7 +225,8 @@ impl Clocks {
         };
     }
 
-    /// Gives a player back the time since their choice reached the cluster. Call `settle` first.
+    /// Gives a player back the time since their choice reached the cluster, for a step without a reading. Call `settle`
+    /// first.
     pub(crate) fn refund_since(&mut self, seat: Seat, received: LogTime) {
         let clock = &mut self.seats[seat];
         let since = received.max(self.resumed).max(clock.holiday_until);
@@ -215,7 +241,7 @@ impl Clocks {
     /// Counts a player's own choice: gives back its round trip, and adds the increment unless their time has run out.
     pub(crate) fn count_move(&mut self, seat: Seat) {
         let clock = &mut self.seats[seat];
-        let credit_ms = clock.slack_ms(self.rules).min(std::mem::take(&mut clock.spent_ms));
+        let credit_ms = clock.slack_ms(self.rules).min(clock.end_choice(self.has_readings));
         if !clock.is_first_move(self.rules) {
             clock.total_ms = clock.total_ms.saturating_add(credit_ms);
         }
@@ -274,6 +300,7 @@ impl Clocks {
             Input::AddTime { seat, .. }
             | Input::Holiday { seat, .. }
             | Input::RoundTrip { seat, .. }
+            | Input::Excuse { seat, .. }
                 if self.has_left(seat) => {}
             // It also revives a clock that has run out.
             Input::ExtendClocks { ms } => {
@@ -294,6 +321,9 @@ impl Clocks {
                 self.seats[seat].holiday_until = self.settled.plus_ms(ms);
             }
             Input::RoundTrip { seat, ms } => self.seats[seat].round_trip_ms = ms,
+            Input::Excuse { seat, back_ms, hold_ms, is_provoked } => {
+                self.excuse(seat, back_ms, hold_ms, is_provoked);
+            }
             _ => {}
         }
     }
@@ -349,22 +379,32 @@ impl Clocks {
         resumed.runs_out_at(clock).filter(|_| is_limited(clock.turn_ms.min(clock.total_ms)))
     }
 
+    /// Returns the time until a player loses on time, if their clock goes on as it does.
+    fn until_loss_ms(&self, seat: Seat) -> i64 {
+        let clock @ SeatClock { phase, turn_ms, total_ms, .. } = self.seats[seat];
+        let is_strict = self.rules.loses_on_timeout || clock.is_first_move(self.rules);
+        let turn_counts = is_strict && phase == TimerPhase::Running;
+        let left_ms = if turn_counts { total_ms.min(turn_ms) } else { total_ms };
+        left_ms.saturating_add(clock.slack_ms(self.rules))
+    }
+
+    fn has_lost(&self, seat: Seat) -> bool {
+        let SeatClock { phase, has_left, .. } = self.seats[seat];
+        !has_left && phase != TimerPhase::Stopped && self.until_loss_ms(seat) <= 0
+    }
+
     /// Returns the seat that has lost on time first, or the earliest seat on a tie.
     pub(crate) fn loser(&self) -> Option<Seat> {
-        let left_ms = |seat: Seat| {
-            let clock @ SeatClock { phase, turn_ms, total_ms, .. } = self.seats[seat];
-            let is_strict = self.rules.loses_on_timeout || clock.is_first_move(self.rules);
-            let turn_counts = is_strict && phase == TimerPhase::Running;
-            let left_ms = if turn_counts { total_ms.min(turn_ms) } else { total_ms };
-            left_ms.saturating_add(clock.slack_ms(self.rules))
-        };
-        let first = self
-            .seats
-            .seats()
-            .filter(|it| !self.has_left(*it))
-            .min_by_key(|seat| left_ms(*seat))?;
-        let stopped = self.seats[first].phase == TimerPhase::Stopped;
-        (left_ms(first) <= 0 && !stopped).then_some(first)
+        let seats = self.seats.seats().filter(|it| !self.has_left(*it));
+        seats.min_by_key(|it| self.until_loss_ms(*it)).filter(|it| self.has_lost(*it))
+    }
+
+    /// Returns the seats that have lost on time in the same instant, if there are several. A battle without readings has
+    /// only its [`Self::loser`].
+    pub(crate) fn tied_losers(&self) -> Option<Vec<Seat>> {
+        let first_ms = self.until_loss_ms(self.loser().filter(|_| self.has_readings)?);
+        let is_tied = |it: &Seat| self.has_lost(*it) && self.until_loss_ms(*it) == first_ms;
+        Some(self.seats.seats().filter(is_tied).collect()).filter(|it: &Vec<_>| it.len() > 1)
     }
 
     /// Whether this player's turn time has run out.
@@ -407,5 +447,7 @@ fn limit_ms(seconds: u32) -> i64 {
     if seconds == 0 { UNLIMITED_MS } else { i64::from(seconds) * 1000 }
 }
 
+#[cfg(test)]
+mod ledger_tests;
 #[cfg(test)]
 mod tests;

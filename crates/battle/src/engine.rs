@@ -28,7 +28,7 @@ use self::owned::OwnedBattle;
 use self::steps::BattleSteps;
 pub use self::teams::{SampleFormat, TeamFormat, TeamRejection};
 use self::view::View;
-pub use super::clocks::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
+pub use super::clocks::{ClockSnapshot, Clocks, PauseReason, TimerConfig, TimerPhase, TimerState};
 use super::rulesets::{RuleSet, RuleSets};
 pub use super::selection::Selection;
 
@@ -301,13 +301,22 @@ pub trait Battle: Visible + Send {
     /// Applies an input that changes only the clocks.
     fn adjust_clocks(&mut self, input: &Input, call: CallContext);
 
+    /// Returns the clocks as the last input has left them.
+    fn clock_state(&self) -> &Clocks;
+
+    /// Like `clock_state`, for the reading of the next input.
+    fn clock_state_mut(&mut self) -> &mut Clocks;
+
     /// Returns the log time at which a player's time runs out, if they are on turn and have a limit.
-    fn deadline(&self, seat: Seat) -> Option<LogTime>;
+    fn deadline(&self, seat: Seat) -> Option<LogTime> {
+        self.clock_state().deadline(seat)
+    }
 
     /// Ends a restored battle as it had ended after the backup. Only scripted battles need to tell their players.
     fn end_as(&mut self, _outcome: Outcome, _reason: &str, _sink: &mut dyn Sink) {}
 
-    /// Whether the battle is over without a result, because it ended before each player had moved.
+    /// Whether the battle is over without a result, because it ended before each player had moved, or all have run out
+    /// of time together.
     fn is_aborted(&self) -> bool {
         false
     }

@@ -14,6 +14,7 @@
 //! for all (`host/owned.rs`).
 
 mod background;
+mod deadlines;
 mod due;
 mod failed;
 mod mailbox;
@@ -26,6 +27,7 @@ mod room;
 #[cfg(test)]
 mod tests;
 mod thread;
+mod witness;
 mod work;
 mod worker;
 
@@ -49,6 +51,7 @@ pub use self::meter::Activity;
 pub use self::owned::{EndedBattle, ForwardedChoice, SpectatorFeed, Verdict};
 pub use self::repeat_close::is_queued_or_in_battle;
 pub use self::room::PeerDigest;
+pub use self::witness::{Wait, Witness};
 pub use self::work::{CommittedEnd, InputCause, OpenReplica, SeatSocket};
 pub use super::replica::{BattleSubscriber, Closing};
 
@@ -129,7 +132,19 @@ impl BattleHost {
 
     /// Builds the room's replica unless it exists, then attaches the given sockets.
     pub fn open(&self, room: RoomId, request: OpenReplica) {
-        self.mailbox(room).write(room, |work| work.open(request));
+        let (witness, sockets) = (self.witness(), &request.audience);
+        let is_new = request.inputs.is_empty() && sockets.iter().flatten().all(|it| !it.returned);
+        witness.open(room, if is_new { request.setup.at } else { self.cluster.log_time() });
+        // A player who returns waits until the replica has sent them its state.
+        let returned =
+            sockets.entries().filter(|(_, it)| it.as_ref().is_some_and(|it| it.returned));
+        let waits: Vec<_> = returned.filter_map(|(seat, _)| witness.wait((room, seat))).collect();
+        self.mailbox(room).write(room, |work| {
+            work.open(request);
+            if !waits.is_empty() {
+                work.callbacks.push(Box::new(|| drop(waits)));
+            }
+        });
     }
 
     /// Delivers a committed input to the room's replica.
@@ -157,9 +172,9 @@ impl BattleHost {
         Box::pin(self.exchange.forward(room, choice, deadline, on_verdict))
     }
 
-    /// Notes that a player's query for their choices has arrived, or has been answered. Its wait is not charged to them.
-    pub fn note_choices_query(&self, seat: (RoomId, Seat), is_answered: bool) {
-        self.exchange.prompts.note_query(seat, is_answered, self.cluster.log_time());
+    /// Returns the stopwatches of this node's players.
+    pub fn witness(&self) -> &Arc<Witness> {
+        &self.exchange.witness
     }
 
     /// Gets the current views of a battle from its owner, if that is another node, and passes them to the local replica.

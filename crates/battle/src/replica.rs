@@ -15,6 +15,7 @@ mod held;
 mod inputs;
 mod missed;
 mod owned;
+mod ready;
 mod steps;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -35,6 +36,7 @@ pub use self::frozen::AfterReady;
 pub use self::inputs::InputGap;
 use self::missed::Missed;
 pub use self::missed::{MissedMessage, Resumed};
+use self::ready::ReadyClock;
 use self::steps::LastStep;
 use super::engine::message::WireMessage;
 use super::engine::view::View;
@@ -130,8 +132,7 @@ pub struct Replica {
     setup: Arc<BattleSetup>,
     battle: Box<dyn Battle>,
     ready: Seats<bool>,
-    /// Time at which the battle is aborted unless both players are ready.
-    ready_by: LogTime,
+    ready_clocks: Seats<ReadyClock>,
     /// From the rule set.
     warning_ms: u64,
     credits_lag: bool,
@@ -165,7 +166,8 @@ impl Replica {
         let mut battle = engine.init(&setup)?;
         let rule_set = engine.rule_sets().get_or_default(rule_set.map(RuleSetId::as_str));
         battle.set_rule_set(rule_set.for_version(BattleVersion::of(&setup)));
-        let ready_by = setup.at.plus_ms(rule_set.ready_ms());
+        let ready_clocks =
+            setup.players.map_seats(|_| ReadyClock::new(setup.at, rule_set.ready_ms()));
         let progress = battle.progress();
         let mut fanout = Fanout::default();
         fanout.missed = setup
@@ -177,7 +179,7 @@ impl Replica {
             ready: setup.players.map_seats(|_| false),
             setup,
             battle,
-            ready_by,
+            ready_clocks,
             warning_ms: rule_set.warning_ms(),
             credits_lag: rule_set.clock_rules().lag_credit_ms > 0,
             has_battle_wire: engine.team_format().has_battle_wire(),
@@ -265,20 +267,6 @@ impl Replica {
     /// Returns the newest stored digest and its input number.
     pub fn last_digest(&self) -> Option<(u32, Digest)> {
         self.digests.back().copied()
-    }
-
-    /// Whether this player has reported that they are ready.
-    pub fn is_ready(&self, seat: Seat) -> bool {
-        self.ready[seat]
-    }
-
-    fn are_all_ready(&self) -> bool {
-        self.ready.iter().all(|is_ready| *is_ready)
-    }
-
-    /// Returns the time by which all players must be ready, until they are.
-    pub fn ready_deadline(&self) -> Option<LogTime> {
-        (!self.are_all_ready()).then_some(self.ready_by)
     }
 
     /// Returns the number of this seat's prompt. It changes when the player chooses, times out or loses their choices.

@@ -164,7 +164,7 @@ const CORE: &[Setting] = &[
          `off` uses plaintext, for a trusted network."),
     row("NODE_GONE_AFTER_MS", "node-gone-after-ms", CLUSTER, Always("3000"),
         number(" milliseconds", 1_500, 600_000, |s, n| s.node_gone_after = Duration::from_millis(n)),
-        "Time without contact after which the leader marks a node dead and the grace period of its players \
+        "Time without contact, or without commits during battles, after which the leader marks a node dead and the grace period of its players \
          starts. An isolated node keeps accepting tokens for up to 1 s."),
     row("DRAIN_NOTICE", "drain-notice", CLUSTER, ByMode { dev: "0", run: "2" },
         number(SECONDS, 0, 60, |s, n| s.drain_notice = Duration::from_secs(n)),

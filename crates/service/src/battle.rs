@@ -11,9 +11,10 @@ mod queries;
 use std::sync::Arc;
 
 use serverv2_battle::engine::Viewer;
+use serverv2_battle::host::Wait;
 use serverv2_battle::replica::{AfterReady, Replica};
 use serverv2_machine::{
-    AppendInput, Input, Machine, NanoId, PlayerId, Rejection, RoomId, Seat, WallTime,
+    Added, AppendInput, Input, Machine, NanoId, PlayerId, Rejection, RoomId, Seat, WallTime,
 };
 
 pub use self::queries::worker_deadline;
@@ -46,6 +47,7 @@ impl Service {
         let Some((room, seat)) = self.seat_of(&req.socket) else {
             return self.refuse(req, Error::NoBattle).await;
         };
+        let _wait = self.host.witness().wait((room, seat));
         let is_private = |machine: &Machine| machine.room(room).is_some_and(|it| it.is_private());
         let is_private = self.cluster.read(|machine, _| is_private(machine)).value;
         let (socket, cluster) = (req.socket.clone(), self.cluster.clone());
@@ -128,8 +130,21 @@ impl Service {
 
     /// Proposes an input. It is answered with the result from this node's replica.
     async fn propose_input(&self, req: Request<impl Responder>, room: RoomId, input: Input) {
+        self.propose_choice(req, room, input, None).await;
+    }
+
+    /// Like [`Self::propose_input`], with the reading of the player's stopwatch, which stands until the answer.
+    async fn propose_choice(
+        &self,
+        req: Request<impl Responder>,
+        room: RoomId,
+        input: Input,
+        wait: Option<Wait>,
+    ) {
+        let reading = Added(wait.as_ref().and_then(Wait::reading));
         let (host, counts) = (self.host.clone(), matches!(input, Input::Surrender(_)));
-        let command = AppendInput { session: req.socket.session.clone(), room, input }.into();
+        let command =
+            AppendInput { session: req.socket.session.clone(), room, input, reading }.into();
         let on_reply = move |responder, reply: &_| answer_input(&host, responder, reply, counts);
         self.commit(command, req, on_reply).await;
     }

@@ -13,11 +13,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serverv2_base::system::random;
-use serverv2_battle::host::{ForwardedChoice, Verdict};
+use serverv2_battle::host::{ForwardedChoice, Verdict, Wait};
 use serverv2_battle::replica::Choice;
 use serverv2_machine::limits::{NODE_LOSS_GRACE_MIN_MS, TABLE_ABSENCE_MS};
 use serverv2_machine::{
-    AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, Input, LeaveQueue,
+    Added, AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, Input, LeaveQueue,
     Machine, NodeId, OpenSession, PlayerId, PrivateRoom, PrivateRoomChange, ProtectGuest, Records,
     RoomId, Seat, SessionKey, SocketId, WallTime, is_protected,
 };
@@ -198,7 +198,16 @@ impl Bot {
             Step::Wait => Some(()),
             Step::Reconnect => service.open_bot_session(&session).await,
             Step::GetReady(room, seat) => {
-                propose(cluster, AppendInput { session, room, input: Input::Ready(seat) }).await
+                propose(
+                    cluster,
+                    AppendInput {
+                        session,
+                        room,
+                        input: Input::Ready(seat),
+                        reading: Added::default(),
+                    },
+                )
+                .await
             }
             Step::Choose(room, seat, _) => self.choose(service, room, seat).await,
             Step::Leave => {
@@ -217,7 +226,16 @@ impl Bot {
                     }
                     _ => {
                         let (socket, grace_ms) = (socket_id(), NODE_LOSS_GRACE_MIN_MS);
-                        propose(cluster, CloseSession { session, socket, grace_ms }).await
+                        propose(
+                            cluster,
+                            CloseSession {
+                                session,
+                                socket,
+                                grace_ms,
+                                was_isolated: Added::default(),
+                            },
+                        )
+                        .await
                     }
                 }
             }
@@ -232,18 +250,29 @@ impl Bot {
             return Some(());
         }
         sleep(Duration::from_millis(rand::random_range(THINK_TIME_MS))).await;
+        let wait = service.host.witness().wait((room, seat));
         if service.has_owner(room) {
-            return self.forward_choice(service, room, seat).await;
+            return self.forward_choice(service, (room, seat), wait).await;
         }
         let selection =
             service.query_replica(room, worker_deadline(), move |it| strategy::choose(it?, seat));
         // Without a valid choice, the bot lets its time run out.
         let Some(selection) = selection.await.ok()? else { return Some(()) };
         let input = Input::Select(seat, selection.to_log().into());
-        propose(&service.cluster, AppendInput { session: self.session.clone(), room, input }).await
+        let reading = Added(wait.as_ref().and_then(Wait::reading));
+        propose(
+            &service.cluster,
+            AppendInput { session: self.session.clone(), room, input, reading },
+        )
+        .await
     }
 
-    async fn forward_choice(&self, service: &Service, room: RoomId, seat: Seat) -> Option<()> {
+    async fn forward_choice(
+        &self,
+        service: &Service,
+        (room, seat): (RoomId, Seat),
+        wait: Option<Wait>,
+    ) -> Option<()> {
         let choice = service.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;
             Some(Choice {
@@ -253,8 +282,13 @@ impl Bot {
             })
         });
         let Some(choice) = choice.await.ok()? else { return Some(()) };
-        let choice =
-            ForwardedChoice::new(&service.cluster, room, &choice, (self.session.clone(), None));
+        let choice = ForwardedChoice::new(
+            &service.cluster,
+            room,
+            &choice,
+            (self.session.clone(), None),
+            wait.as_ref(),
+        );
         let (sender, verdict) = oneshot::channel();
         service
             .host

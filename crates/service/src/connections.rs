@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use serverv2_machine::{CloseSession, OpenSession, Player, Rejection};
+use serverv2_machine::limits::NODE_LOSS_GRACE_MIN_MS;
+use serverv2_machine::{Added, CloseSession, OpenSession, Player, Rejection};
 use serverv2_raft::{Cluster, ProposeError, log_limited, next_poll};
 use tokio::sync::watch;
 use tracing::{debug, warn};
@@ -17,8 +18,8 @@ use crate::access::{self, TokenRejection};
 use crate::sessions::LocalSessions;
 use crate::sockets::{Client, DisconnectReason, Socket};
 
-/// Time without contact with a majority after which a node disconnects token-authenticated sockets, because it may have
-/// missed revocations.
+/// Time without contact with a majority after which a node disconnects all sockets and refuses new ones. It cannot
+/// serve their players, and may have missed revocations.
 const ISOLATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between isolation checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -55,13 +56,14 @@ impl Service {
     /// Closes the session of a socket whose connection has closed.
     pub async fn disconnected(&self, socket: &Client, account: &Player) {
         self.sessions.disconnected(socket);
+        let was_isolated = !self.cluster.has_quorum();
         // Wait for a newer socket of the same session, at most as long as opening its session can take.
         let _ =
             tokio::time::timeout(OPEN_TIMEOUT, self.sessions.wait_for_takeover(&socket.session))
                 .await;
         if !self.is_stopping() {
             self.hand_over_session(socket, account).await;
-            self.close_session(socket).await;
+            self.close_session(socket, was_isolated).await;
         }
     }
 
@@ -70,6 +72,7 @@ impl Service {
     /// period that applies to the loss of a node.
     pub fn stop(&self) {
         self.stopping.store(true, Ordering::Release);
+        self.host.witness().stop();
     }
 
     /// Stops accepting connections and disconnects the existing ones in even batches over `period`. Their sessions stay
@@ -89,6 +92,11 @@ impl Service {
     /// Returns whether this node is shutting down.
     pub fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
+    }
+
+    /// Returns whether this node refuses new connections, so that their clients try another.
+    pub fn refuses_connections(&self) -> bool {
+        self.is_stopping() || is_isolated(&self.cluster)
     }
 
     /// Rechecks the token of a socket that is now in the session table. If the check fails, disconnects the socket and
@@ -168,16 +176,18 @@ impl Service {
                 return;
             }
             // That socket's own `CloseSession` may have been committed before it was reopened.
-            self.close_session(&next).await;
+            self.close_session(&next, false).await;
         }
     }
 
     /// Commits `CloseSession`, retrying as needed. Otherwise the session would stay open for the life of this process.
-    async fn close_session(&self, socket: &Client) {
+    async fn close_session(&self, socket: &Client, was_isolated: bool) {
+        let has_witnesses = self.cluster.read(|machine, _| machine.has_witnesses()).value;
         let command = CloseSession {
             session: socket.session.clone(),
             socket: socket.id.clone(),
-            grace_ms: self.grace_ms(),
+            grace_ms: self.grace_ms().max(if was_isolated { NODE_LOSS_GRACE_MIN_MS } else { 0 }),
+            was_isolated: Added(was_isolated && has_witnesses),
         };
         loop {
             match self.cluster.propose(command.clone(), None).await {
@@ -196,7 +206,11 @@ impl Service {
     }
 }
 
-/// Disconnects all token-authenticated sockets once this node has been isolated for too long. Runs until the dispatcher
+fn is_isolated(cluster: &Cluster) -> bool {
+    cluster.staleness().is_some_and(|age| age > ISOLATION_TIMEOUT)
+}
+
+/// Disconnects all sockets once this node has been isolated for too long. Runs until the dispatcher
 /// stops and drops the sender of `delivered`.
 pub(crate) async fn watch_isolation(
     cluster: Cluster,
@@ -205,16 +219,13 @@ pub(crate) async fn watch_isolation(
 ) {
     while delivered.has_changed().is_ok() {
         next_poll(CHECK_INTERVAL).await;
-        if cluster.staleness().is_none_or(|age| age <= ISOLATION_TIMEOUT) {
+        if !is_isolated(&cluster) {
             continue;
         }
-        let sockets = sessions.with_token(|_| true);
+        let sockets = sessions.all();
         if !sockets.is_empty() {
-            warn!(
-                sockets = sockets.len(),
-                "cannot reach a majority: disconnecting token-authenticated sockets"
-            );
+            warn!(sockets = sockets.len(), "cannot reach a majority: disconnecting all sockets");
         }
-        sockets.iter().for_each(|socket| socket.disconnect(DisconnectReason::Isolated));
+        sockets.iter().for_each(|(socket, _)| socket.disconnect(DisconnectReason::Isolated));
     }
 }

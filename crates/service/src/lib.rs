@@ -24,6 +24,7 @@ pub mod private_rooms;
 mod recheck;
 pub mod rematches;
 mod revoked;
+mod serving;
 pub mod sessions;
 pub mod sockets;
 pub mod spectators;
@@ -136,6 +137,8 @@ impl Service {
                 delivered.clone(),
             ));
         }
+        tokio::spawn(serving::run(weak(), delivered.clone()));
+        tokio::spawn(serving::hold_absent_seats(weak(), delivered.clone()));
         tokio::spawn(recheck::run(weak(), delivered.clone()));
         tokio::spawn(private_rooms::start_due_rooms(weak()));
         tokio::spawn(bots::run(weak(), delivered));

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::input::{Digest, Input, LeaveReason};
 use super::outcome::{EndReason, Outcome};
 use super::rooms::Room;
+use super::witnesses::{AddedReading, Reading};
 use crate::applied::{Abandoned, Done, Numbered};
 use crate::clock::LogTime;
 use crate::commands::CommandHandler;
@@ -83,6 +84,8 @@ pub struct AppendInput {
     pub room: RoomId,
     /// `Ready`, `Select`, `Surrender`, `StartAnimation` or `EndAnimation`.
     pub input: Input,
+    /// The sender's stopwatch, for a `Select`.
+    pub reading: AddedReading,
 }
 
 impl CommandHandler for AppendInput {
@@ -92,7 +95,8 @@ impl CommandHandler for AppendInput {
 
     /// Older builds cannot decode `Input::Surrender`.
     fn required_level(&self) -> u32 {
-        if matches!(self.input, Input::Surrender(_)) { PRESENCE_LEVEL } else { Self::LEVEL }
+        let gives_up = matches!(self.input, Input::Surrender(_));
+        Reading::level(self.reading, if gives_up { PRESENCE_LEVEL } else { Self::LEVEL })
     }
 
     fn apply(
@@ -122,7 +126,7 @@ impl CommandHandler for AppendInput {
         if let Some(room) = machine.rooms.edit(self.room) {
             room.seat_mut(seat).bound = false;
         }
-        let number = machine.append(ctx, self.room, self.input.clone())?;
+        let number = machine.append_step(ctx, self.room, self.input.clone(), None, self.reading)?;
         if outlasts
             && let Some(left) = machine.give_up_seat(self.room, seat, LeaveReason::Disconnected)
         {
@@ -134,7 +138,8 @@ impl CommandHandler for AppendInput {
 
 impl fmt::Display for AppendInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "append-input {} room={} {}", self.session, self.room, self.input)
+        write!(f, "append-input {} room={} {}", self.session, self.room, self.input)?;
+        self.reading.iter().try_for_each(|it| write!(f, " {it}"))
     }
 }
 
@@ -169,6 +174,8 @@ pub struct TickBattle {
     pub room: RoomId,
     /// Number of the last input that the replica had applied.
     pub after: u32,
+    /// Set once the witnesses have confirmed the deadline.
+    pub reading: AddedReading,
 }
 
 impl CommandHandler for TickBattle {
@@ -176,13 +183,19 @@ impl CommandHandler for TickBattle {
     const KIND: u8 = 12;
     const LEVEL: u32 = 1;
 
+    fn required_level(&self) -> u32 {
+        Reading::level(self.reading, Self::LEVEL)
+    }
+
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let room = battle_after(machine, self.room, self.after)?;
         if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
-        let input = extension_after_restore(machine, room, ctx.now).unwrap_or(Input::Tick);
-        machine.append(ctx, self.room, input)?;
+        match extension_after_restore(machine, room, ctx.now) {
+            Some(extension) => machine.append(ctx, self.room, extension)?,
+            None => machine.append_step(ctx, self.room, Input::Tick, None, self.reading)?,
+        };
         Ok(Done)
     }
 }
@@ -200,7 +213,8 @@ pub(crate) fn extension_after_restore(
 
 impl fmt::Display for TickBattle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "tick-battle {} after={}", self.room, self.after)
+        write!(f, "tick-battle {} after={}", self.room, self.after)?;
+        self.reading.iter().try_for_each(|it| write!(f, " {it}"))
     }
 }
 

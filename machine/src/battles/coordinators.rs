@@ -10,7 +10,7 @@ use super::rooms::Room;
 use crate::effect::Effect;
 use crate::ids::{NodeId, RoomId, SessionKey};
 use crate::levels::{OWNER_LEVEL, SPREAD_LEVEL};
-use crate::limits::{OUTAGE_CREDIT_MAX_MS, OWNERS_PER_STEP_MAX};
+use crate::limits::OWNERS_PER_STEP_MAX;
 use crate::seats::Seats;
 use crate::state::{ApplyContext, Machine};
 
@@ -49,15 +49,6 @@ impl Machine {
         ids.filter(|id| self.rooms.get(*id).is_some_and(|room| self.has_owner(&room.setup)))
     }
 
-    /// Suspends the battles whose owner, or one of whose players, is on a node that has stopped at an unknown time.
-    pub(crate) fn suspend_battles_of(&mut self, ctx: &mut ApplyContext<'_>, node: NodeId) {
-        let played =
-            self.sessions.at_node(node).filter_map(|key| Some(self.rooms.live_seat(key)?.0));
-        for id in self.battles_owned_by(node).chain(played).collect::<BTreeSet<_>>() {
-            self.suspend(ctx, id, OUTAGE_CREDIT_MAX_MS);
-        }
-    }
-
     /// Suspends a battle whose owner cannot run it, and gives it to a node that has not failed at this step. If there is none,
     /// or [`OWNERS_PER_STEP_MAX`] have failed, those take turns.
     pub(crate) fn hand_over(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, credit_ms: u32) {
@@ -65,6 +56,7 @@ impl Machine {
         let (from, is_forfeited) = (room.coordinator, room.is_forfeited());
         let mut failed: BTreeSet<NodeId> = failures(&room.inputs).map(|(_, node)| node).collect();
         if (failed.insert(from) || !room.is_suspended()) && !is_forfeited {
+            let credit_ms = self.credit(credit_ms);
             let _ = self.append(ctx, id, Input::Suspend { credit_ms, failed_on: Some(from) });
         }
         let active =
@@ -88,6 +80,7 @@ impl Machine {
                 && !room.is_suspended()
         });
         if is_needed {
+            let credit_ms = self.credit(credit_ms);
             // A battle at its input limit is aborted, as its next step would do.
             let _ = self.append(ctx, id, Input::Suspend { credit_ms, failed_on: None });
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::outcome::{EndReason, Outcome, Score};
+use super::witnesses::AddedReading;
 use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
 use crate::ids::{NanoId, NodeId, PlayerId, SessionId};
@@ -27,12 +28,14 @@ pub struct NumberedInput {
     pub input: Input,
     /// What is stored with it, if it is a step of scripted rules.
     pub step: Added<Option<Arc<StepRecord>>, STEPS_LEVEL>,
+    /// What the witnesses have said, if it is a choice or a tick.
+    pub reading: AddedReading,
 }
 
 impl NumberedInput {
     /// Creates an input with which nothing else is stored.
     pub fn new(number: u32, at: LogTime, wall: WallTime, input: Input) -> Self {
-        Self { number, at, wall, input, step: Added(None) }
+        Self { number, at, wall, input, step: Added(None), reading: Added(None) }
     }
 
     /// Returns the parts of this step's fingerprint that replicas have confirmed.
@@ -151,6 +154,18 @@ pub enum Input {
     },
     /// Lets the clocks run again, because the owner can take steps.
     Resume,
+    /// Gives a player back time in which the server may not have served them. Requires feature level 15.
+    Excuse {
+        /// The player's seat.
+        seat: Seat,
+        /// The time in milliseconds. No time that a [`Reading`](crate::Reading) has confirmed is given back.
+        back_ms: u32,
+        /// The longest time for which the player's deadlines are held from now on. 0 ends a hold.
+        hold_ms: u32,
+        /// Whether the player could have caused it, so that it counts towards their
+        /// [allowance](crate::limits::ALLOWANCE_MS).
+        is_provoked: bool,
+    },
 }
 
 impl Input {
@@ -217,6 +232,10 @@ impl fmt::Display for Input {
                 failed_on.iter().try_for_each(|node| write!(f, " failed-on={node}"))
             }
             Self::Resume => f.write_str("resume"),
+            Self::Excuse { seat, back_ms, hold_ms, is_provoked } => {
+                let provoked = if *is_provoked { " provoked" } else { "" };
+                write!(f, "excuse {seat} back={back_ms}ms hold={hold_ms}ms{provoked}")
+            }
         }
     }
 }

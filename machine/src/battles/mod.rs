@@ -12,6 +12,7 @@ pub(crate) mod rooms;
 pub(crate) mod spectators;
 pub(crate) mod version;
 pub(crate) mod view;
+pub(crate) mod witnesses;
 
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ use self::input::{Digest, Input, LeaveReason, NumberedInput};
 use self::outcome::{ABORTED, BattleResult, EXPIRED, Outcome};
 use self::presence::Presence;
 use self::rooms::{Room, RoomEnd};
+use self::witnesses::AddedReading;
 use crate::backend;
 use crate::clock::LogTime;
 use crate::codec::Added;
@@ -305,7 +307,7 @@ impl Machine {
         // A pause that has started can always be ended, but only once.
         let is_allowed = match ms {
             0 => earlier.last().is_some_and(|last| *last > 0),
-            _ => earlier.len() < PAUSES_MAX,
+            _ => earlier.len() < PAUSES_MAX && !self.has_witnesses(),
         };
         let can_pause = room.setup.pack.is_scripted() && !room.is_correspondence();
         if !is_allowed || !can_pause || room.seats.get(seat).is_none() {
@@ -321,7 +323,7 @@ impl Machine {
         id: RoomId,
         input: Input,
     ) -> Result<u32, Rejection> {
-        self.append_step(ctx, id, input, None)
+        self.append_step(ctx, id, input, None, Added(None))
     }
 
     /// Like `append`, with what is stored with the input.
@@ -331,6 +333,7 @@ impl Machine {
         id: RoomId,
         input: Input,
         record: Option<StepRecord>,
+        reading: AddedReading,
     ) -> Result<u32, Rejection> {
         let room = self.rooms.edit(id).ok_or(Rejection::RoomUnknown)?;
         if room.inputs.len() >= room.inputs_max() {
@@ -343,7 +346,7 @@ impl Machine {
             && *room.setup.level < OWNER_LEVEL;
         let step =
             Added(record.or_else(|| is_upgraded.then_some(StepRecord::NoStep)).map(Arc::new));
-        let input = NumberedInput { number, at: ctx.now, wall: ctx.wall, input, step };
+        let input = NumberedInput { number, at: ctx.now, wall: ctx.wall, input, step, reading };
         room.inputs.push(input.clone());
         ctx.emit(Effect::InputAppended { room: id, input });
         Ok(number)

@@ -31,7 +31,7 @@ use crate::codec::Added;
 use crate::due::Due;
 use crate::effect::Effect;
 use crate::ids::{RoomId, SessionId, SessionKey, SocketId};
-use crate::levels::{LOST_SOCKET_LEVEL, PRESENCE_LEVEL, RESULTS_LEVEL, TABLES_LEVEL};
+use crate::levels::{LOST_SOCKET_LEVEL, PRESENCE_LEVEL, TABLES_LEVEL};
 use crate::limits::{GRACE_MAX_MS, NODE_LOSS_GRACE_MIN_MS, TABLE_ABSENCE_MS};
 use crate::seats::{Seat, Seats};
 use crate::sessions::Session;
@@ -225,10 +225,8 @@ impl Machine {
             let others = room.other_sessions(seat);
             self.due.cancel(deadline, Due::Grace(id, seat));
             ctx.emit(Effect::SeatReconnected { room: id, seat, player: key.player, others });
-            if self.level >= RESULTS_LEVEL {
-                // There is a pause only if the seat was lost with its node.
-                let _ = self.pause_clocks(ctx, (id, seat), 0);
-            }
+            self.end_pause(ctx, (id, seat));
+            self.end_hold(ctx, (id, seat));
         }
         Some((id, seat))
     }

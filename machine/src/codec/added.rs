@@ -52,6 +52,12 @@ pub(super) fn with_layout<T>(layout: Layout, run: impl FnOnce() -> T) -> (T, Lay
     (result, LAYOUT.replace(outer))
 }
 
+/// Runs an encoder or a decoder of a message that is never stored, with the fields of this feature level. Encoding fails
+/// if a later field has a value.
+pub fn with_fields_of<T>(level: u32, run: impl FnOnce() -> T) -> T {
+    with_layout(Layout::Level(level), run).0
+}
+
 /// Returns whether a value is to be written in the form that this level has introduced. `fits_older` is whether the
 /// form before it loses nothing. An error makes the encoder start again with a higher layout.
 pub(crate) fn writes_form_of<E: Error>(level: u32, fits_older: bool) -> Result<bool, E> {

@@ -16,7 +16,7 @@ use bincode::error::EncodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use self::added::Added;
+pub use self::added::{Added, with_fields_of};
 use self::added::{Layout, with_layout};
 pub(crate) use self::added::{reads_form_of, writes_form_of};
 pub use self::blob::Blob;

@@ -30,6 +30,7 @@ pub use crate::bans::commands::*;
 pub use crate::battles::clocks::*;
 pub use crate::battles::commands::*;
 pub use crate::battles::spectators::*;
+pub use crate::battles::witnesses::*;
 pub use crate::correspondence::commands::*;
 pub use crate::due::*;
 pub use crate::erasures::commands::*;
@@ -153,6 +154,8 @@ table::commands! {
         EndWithDetails => Done,
         ChangeAccess => Done,
         SetOpenGuests => Done,
+        Serving => Done,
+        HoldAbsentSeats => Done,
     }
 }
 

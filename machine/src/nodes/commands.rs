@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::{Node, ProcessStatus};
 use crate::applied::Done;
 use crate::battles::input::PackRef;
+use crate::battles::witnesses::WitnessLoss;
 use crate::codec::Added;
 use crate::commands::CommandHandler;
 use crate::effect::Effect;
@@ -81,6 +82,7 @@ impl CommandHandler for NodeUp {
             packs: self.packs.clone(),
             level: self.level,
             battle_limit,
+            served: machine.nodes.get(id).map(|it| it.served).unwrap_or_default(),
         };
         machine.nodes.put(id, node);
         machine.windows.open(id, incarnation);
@@ -301,8 +303,8 @@ fn close_sessions_on_node(
     machine.sessions.older.remove_node(node);
     let on_node: Vec<SessionKey> = machine.sessions.at_node(node).cloned().collect();
     // A session that also has a socket on another node stays connected.
-    let lost: Vec<_> =
-        on_node.into_iter().filter(|key| !machine.promote_older_socket(ctx, key)).collect();
+    let is_lost = |key: &SessionKey| !machine.promote_older_socket(ctx, key, WitnessLoss::Failed);
+    let lost: Vec<_> = on_node.into_iter().filter(is_lost).collect();
     // Collect each player's other sessions before closing any, so that tabs that were lost together cannot take over
     // each other's seats.
     let siblings: Vec<BTreeSet<SessionId>> =

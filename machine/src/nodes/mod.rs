@@ -13,9 +13,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::battles::input::PackRef;
+use crate::battles::witnesses::Served;
 use crate::codec::Added;
 use crate::ids::{Incarnation, NodeId, RequestId};
-use crate::levels::OWNER_LEVEL;
+use crate::levels::{DEFAULTS_LEVEL, OWNER_LEVEL};
 use crate::limits::NODES_MAX;
 use crate::rejection::Rejection;
 
@@ -34,6 +35,7 @@ pub(crate) struct Node {
     pub(crate) packs: Vec<PackRef>,
     pub(crate) level: u32,
     pub(crate) battle_limit: Added<Option<u32>, OWNER_LEVEL>,
+    pub(crate) served: Added<Served, DEFAULTS_LEVEL>,
 }
 
 /// Status of a process. Stored as one byte in this order, which keeps the first two variants compatible with a stored

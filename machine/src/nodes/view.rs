@@ -2,6 +2,7 @@
 
 use super::{Node, Nodes, ProcessStatus};
 use crate::battles::input::PackRef;
+use crate::clock::LogTime;
 use crate::ids::{Incarnation, NodeId};
 use crate::state::Machine;
 
@@ -20,6 +21,8 @@ pub struct NodeView<'a> {
     pub packs: &'a [PackRef],
     /// The highest feature level that the node supports.
     pub level: u32,
+    /// Log time of its last [`Serving`](crate::Serving), or 0.
+    pub served_at: LogTime,
 }
 
 /// A copy of the nodes and the feature level, for readers that cannot borrow the state machine.
@@ -77,5 +80,6 @@ fn node_view((id, node): (NodeId, &Node)) -> NodeView<'_> {
         draining: node.status == ProcessStatus::Draining,
         packs: &node.packs,
         level: node.level,
+        served_at: node.served.at,
     }
 }

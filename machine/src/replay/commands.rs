@@ -137,7 +137,13 @@ impl CommandHandler for AppendStep {
         if machine.has_owner(&room.setup) {
             return Err(Rejection::StaleInput);
         }
-        store_step(machine, ctx, (*id, input), result, StepRecord::Result(result.clone()))
+        store_step(
+            machine,
+            ctx,
+            (*id, input),
+            result,
+            (StepRecord::Result(result.clone()), crate::Added(None)),
+        )
     }
 }
 

@@ -5,6 +5,7 @@
 //! which stay where they are stored. A feature that a lower level merely lacks has no code here, only a check of the
 //! level where it is used.
 
+mod clocks;
 pub(crate) mod commands;
 mod encodings;
 mod logins;

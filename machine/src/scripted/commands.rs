@@ -13,6 +13,7 @@ use crate::applied::{Done, Numbered};
 use crate::battles::commands::{extension_after_restore, live_battle};
 use crate::battles::input::{Input, NumberedInput};
 use crate::battles::rooms::Room;
+use crate::battles::witnesses::{AddedReading, Reading};
 use crate::codec::Blob;
 use crate::commands::CommandHandler;
 use crate::ids::{Incarnation, NodeId, RoomId, SessionKey};
@@ -47,6 +48,8 @@ pub struct CommitStep {
     pub input: Input,
     /// What is stored with the input.
     pub step: OwnedStep,
+    /// What the witnesses have said about a choice or a timeout.
+    pub reading: AddedReading,
 }
 
 impl CommitStep {
@@ -62,12 +65,16 @@ impl CommandHandler for CommitStep {
     const LEVEL: u32 = OWNER_LEVEL;
     const IS_LARGE: bool = true;
 
+    fn required_level(&self) -> u32 {
+        Reading::level(self.reading, Self::LEVEL)
+    }
+
     fn apply(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Numbered, Rejection> {
-        let Self { session, room: id, after, input, step } = self;
+        let Self { session, room: id, after, input, step, reading } = self;
         let room = owned_battle(machine, *id, ctx.request.node)?;
         match (session, input) {
             (Some(session), Input::Select(by, _)) => {
@@ -79,7 +86,8 @@ impl CommandHandler for CommitStep {
         if !inputs_since(room, *after, &step.result)?.iter().all(|it| self.survives(it)) {
             return Err(Rejection::StaleInput);
         }
-        store_step(machine, ctx, (*id, input), &step.result, StepRecord::Owned(step.clone()))
+        let record = StepRecord::Owned(step.clone());
+        store_step(machine, ctx, (*id, input), &step.result, (record, *reading))
     }
 }
 
@@ -103,7 +111,7 @@ pub(crate) fn store_step(
     ctx: &mut ApplyContext<'_>,
     (id, input): (RoomId, &Input),
     result: &Blob,
-    record: StepRecord,
+    (record, reading): (StepRecord, AddedReading),
 ) -> Result<Numbered, Rejection> {
     let room = live_battle(machine, id)?;
     let bytes = input.step_bytes(&result.0);
@@ -121,26 +129,28 @@ pub(crate) fn store_step(
     }
     let number = match extension {
         Some(extension) => machine.append(ctx, id, extension)?,
-        None => machine.append_step(ctx, id, input.clone(), Some(record))?,
+        None => machine.append_step(ctx, id, input.clone(), Some(record), reading)?,
     };
     Ok(Numbered { room: id, number })
 }
 
 impl fmt::Display for CommitStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { session, room, after, input, step } = self;
+        let Self { session, room, after, input, step, reading } = self;
         f.write_str("commit-step ")?;
         session.iter().try_for_each(|session| write!(f, "{session} "))?;
-        write!(f, "room={room} after={after} {input} bytes={}", step.result.0.len())
+        write!(f, "room={room} after={after} {input} bytes={}", step.result.0.len())?;
+        reading.iter().try_for_each(|it| write!(f, " {it}"))
     }
 }
 
-/// Stops a battle's clocks, because its owner has to rebuild it, cannot run its rules, or cannot reach a player's node.
+/// Stops a battle's clocks, because its owner has to rebuild it or cannot run its rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspendBattle {
     /// The battle's room.
     pub room: RoomId,
-    /// The time for which the players have waited already, in milliseconds. At most [`OUTAGE_CREDIT_MAX_MS`] count.
+    /// The time for which the players have waited already, in milliseconds. At most [`OUTAGE_CREDIT_MAX_MS`]
+    /// count, and only below feature level 15.
     pub credit_ms: u32,
     /// Whether the owner cannot run the rules. The battle then moves to another node, if there is one.
     pub has_failed: bool,
@@ -152,11 +162,10 @@ impl CommandHandler for SuspendBattle {
     const LEVEL: u32 = OWNER_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let (node, credit_ms) = (ctx.request.node, self.credit_ms.min(OUTAGE_CREDIT_MAX_MS));
-        owned_battle(machine, self.room, node)?;
+        owned_battle(machine, self.room, ctx.request.node)?;
         match self.has_failed {
-            true => machine.hand_over(ctx, self.room, credit_ms),
-            false => machine.suspend(ctx, self.room, credit_ms),
+            true => machine.hand_over(ctx, self.room, self.credit_ms),
+            false => machine.suspend(ctx, self.room, self.credit_ms),
         }
         Ok(Done)
     }
@@ -269,7 +278,8 @@ impl fmt::Display for SaveCheckpoint {
     }
 }
 
-/// Appends an [`Input::Pause`], which pauses the clocks while a player's node rebuilds the battle.
+/// Appends an [`Input::Pause`], which pauses the clocks while a player's node rebuilds the battle. From feature
+/// level 15 on, it can only end a pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseClocks {
     /// The battle's room.

@@ -11,11 +11,13 @@ use super::absences::CloseCause;
 use crate::applied::{Done, Ended, Opened};
 use crate::bans::BansView;
 use crate::battles::input::LeaveReason;
+use crate::battles::witnesses::WitnessLoss;
+use crate::codec::Added;
 use crate::commands::{AccountRequirement, CommandHandler};
 use crate::effect::Effect;
 use crate::guests::{has_secret_id, is_protected, visits};
 use crate::ids::{PlayerId, SessionId, SessionKey, SocketId};
-use crate::levels::{CORRESPONDENCE_LEVEL, RESULTS_LEVEL};
+use crate::levels::{CORRESPONDENCE_LEVEL, DEFAULTS_LEVEL};
 use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, truncated};
 use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
@@ -97,6 +99,9 @@ impl OpenSession {
         machine.sessions.open(&self.session, session.clone())?;
         visits::record(ctx.records, self.session.player, ctx.now);
         if let Some(before) = before.filter(|before| before.socket != self.socket) {
+            if before.node != session.node {
+                machine.settle_witness(ctx, (&self.session, before.node), WitnessLoss::Replaced);
+            }
             machine.track_older_socket(&self.session, before);
         }
         ctx.emit(Effect::SessionOpened {
@@ -124,6 +129,8 @@ pub struct CloseSession {
     pub socket: SocketId,
     /// Grace period for reconnecting to a battle, in milliseconds. With 0, the player loses immediately.
     pub grace_ms: u64,
+    /// Whether the node could not commit when the socket closed. That counts as the loss of the node.
+    pub was_isolated: Added<bool, DEFAULTS_LEVEL>,
 }
 
 impl CommandHandler for CloseSession {
@@ -131,15 +138,20 @@ impl CommandHandler for CloseSession {
     const KIND: u8 = 7;
     const LEVEL: u32 = 1;
 
+    fn required_level(&self) -> u32 {
+        self.was_isolated.layout().max(Self::LEVEL)
+    }
+
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let cause =
+            if *self.was_isolated { CloseCause::NodeLost } else { CloseCause::Disconnected };
         machine.sessions.older.remove(&self.session, &self.socket);
         if machine.sessions.by_socket(&self.session, &self.socket).is_none()
-            || machine.promote_older_socket(ctx, &self.session)
+            || machine.promote_older_socket(ctx, &self.session, witness_loss(cause))
         {
             return Ok(Done);
         }
         let siblings = machine.sessions.siblings(&self.session);
-        let cause = CloseCause::Disconnected;
         close_session(machine, ctx, (&self.session, siblings), cause, self.grace_ms);
         Ok(Done)
     }
@@ -147,9 +159,14 @@ impl CommandHandler for CloseSession {
 
 impl fmt::Display for CloseSession {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { session, socket, grace_ms } = self;
-        write!(f, "close-session {session} socket={socket} grace={grace_ms}ms")
+        let Self { session, socket, grace_ms, was_isolated } = self;
+        let isolated = if **was_isolated { " isolated" } else { "" };
+        write!(f, "close-session {session} socket={socket} grace={grace_ms}ms{isolated}")
     }
+}
+
+fn witness_loss(cause: CloseCause) -> WitnessLoss {
+    if cause == CloseCause::NodeLost { WitnessLoss::Failed } else { WitnessLoss::Left }
 }
 
 /// Ends a player's sessions by force. The game treats this as if the player had disconnected.
@@ -267,13 +284,8 @@ pub(crate) fn close_session(
     {
         // The battle may have ended after the node was lost.
         machine.keep_ended_room(room, ctx.now.plus_ms(grace_ms));
-        if machine.level >= RESULTS_LEVEL
-            && let Some(seat) = machine.live_seat_of(key)
-            && machine.room(seat.0).is_some_and(|room| room.has_started())
-        {
-            // Not every battle can be paused.
-            let _ = machine.pause_clocks(ctx, seat, u32::try_from(grace_ms).unwrap_or(u32::MAX));
-        }
+        machine.pause_for(ctx, key, grace_ms);
     }
+    machine.settle_witness(ctx, (key, closed.node), witness_loss(cause));
     Some(closed.socket)
 }

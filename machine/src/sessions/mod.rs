@@ -21,6 +21,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
+use crate::battles::witnesses::WitnessLoss;
 use crate::clock::WallTime;
 use crate::effect::Effect;
 use crate::ids::{NodeId, PlayerId, SessionId, SessionKey, SocketId};
@@ -239,9 +240,13 @@ impl Machine {
         &mut self,
         ctx: &mut ApplyContext<'_>,
         key: &SessionKey,
+        loss: WitnessLoss,
     ) -> bool {
         let Some(next) = self.sessions.older.take_newest(key) else { return false };
         let (socket, node) = (next.socket.clone(), next.node);
+        if let Some(before) = self.sessions.get(key).map(|it| it.node).filter(|it| *it != node) {
+            self.settle_witness(ctx, (key, before), loss);
+        }
         // This replaces an existing session's socket, so the session limits do not apply.
         let is_open = self.sessions.open(key, next).is_ok();
         if is_open {

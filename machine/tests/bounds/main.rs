@@ -16,13 +16,13 @@ use serverv2_machine::limits::{
     REPLIES_PER_NODE_MAX, ROOMS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
 use serverv2_machine::{
-    ActivatePack, AppendInput, Applied, Blob, Clocks, CodeHash, CodeLimits, Command, CreateCode,
-    CreatePlayer, DedupFloor, Digest, Effect, EndBattle, EndReason, Entry, ExpireReports,
-    FailBattle, Incarnation, Input, JoinQueue, LATEST_LEVEL, LogTime, Machine, MemoryRecords,
-    MissingReason, NodeId, NodeUp, OpenSession, Outcome, PackRef, PacksView, PlayerId, Proposal,
-    Purpose, RaiseLevel, Rejection, Rendered, ReportId, ReportMessages, ReportsView, RequestId,
-    RoomId, Seat, SessionKey, SetReports, Snapshot, StorePack, StoreReport, Tick, TickBattle,
-    WallTime,
+    ActivatePack, Added, AppendInput, Applied, Blob, Clocks, CodeHash, CodeLimits, Command,
+    CreateCode, CreatePlayer, DedupFloor, Digest, Effect, EndBattle, EndReason, Entry,
+    ExpireReports, FailBattle, Incarnation, Input, JoinQueue, LATEST_LEVEL, LogTime, Machine,
+    MemoryRecords, MissingReason, NodeId, NodeUp, OpenSession, Outcome, PackRef, PacksView,
+    PlayerId, Proposal, Purpose, RaiseLevel, Rejection, Rendered, ReportId, ReportMessages,
+    ReportsView, RequestId, RoomId, Seat, SessionKey, SetReports, Snapshot, StorePack, StoreReport,
+    Tick, TickBattle, WallTime,
 };
 
 /// A state machine whose deduplication floor advances with each request, as it does for a well-behaved node.
@@ -149,14 +149,22 @@ fn exceeding_input_limit_aborts_battle() {
     let (a, b) = (&keys[0], &keys[SESSIONS_PER_PLAYER_MAX]);
     world.ok(join(a));
     let room = opened(&world.ok(join(b)))[0];
-    let ready = || AppendInput { session: a.clone(), room, input: Input::Ready(Seat::A) };
+    let ready = || AppendInput {
+        session: a.clone(),
+        room,
+        input: Input::Ready(Seat::A),
+        reading: Added::default(),
+    };
     for _ in 0..INPUTS_MAX {
         world.ok(ready());
     }
     let applied = world.assert_rejected(ready(), &Rejection::InputsFull);
     assert!(matches!(applied.effects[..], [Effect::BattleEnded { outcome: None, .. }]));
     world.assert_rejected(ready(), &Rejection::BattleOver);
-    world.assert_rejected(TickBattle { room, after: INPUTS_MAX }, &Rejection::BattleOver);
+    world.assert_rejected(
+        TickBattle { room, after: INPUTS_MAX, reading: Added::default() },
+        &Rejection::BattleOver,
+    );
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Tests of the limits on accounts and sessions.
 
 use serverv2_machine::limits::{PLAYERS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX};
-use serverv2_machine::{CloseSession, CreatePlayer, OpenSession, Records, Rejection, SessionKey};
+use serverv2_machine::{
+    Added, CloseSession, CreatePlayer, OpenSession, Records, Rejection, SessionKey,
+};
 
 use super::{Fixture, session};
 
@@ -38,6 +40,11 @@ fn session_over_limit_is_rejected_until_one_closes() {
     world.ok(CreatePlayer { player: newcomer.player, name: "p".into() });
     world.assert_rejected(open(&newcomer), &Rejection::SessionsFull);
     let socket = "k".parse().unwrap();
-    world.ok(CloseSession { session: keys[0].clone(), socket, grace_ms: 0 });
+    world.ok(CloseSession {
+        session: keys[0].clone(),
+        socket,
+        grace_ms: 0,
+        was_isolated: Added::default(),
+    });
     world.ok(open(&newcomer));
 }

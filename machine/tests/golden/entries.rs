@@ -3,14 +3,14 @@
 //! Those names never change. In them, `outside` and `elsewhere` refer to the external database.
 
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, AccountsLocation, ActivatePack, AppendInput, BindEmail, CheckCode,
-    Clocks, CloseSession, CloseStaleReports, Command, CreateGuestWithTokens, CreatePlayer,
-    DedupFloor, Digest, DrainNode, EndBattle, EndReason, EndSessions, Entry, ExpireReports,
-    FailBattle, ForgetNode, Incarnation, Input, IssueTokens, JoinQueue, KeyScope, LeaveQueue,
-    MissingReason, NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession, OpenSession, Outcome,
-    Purpose, RaiseLevel, RecoverPlayer, RefreshExternalTokens, RefreshTokens, RenamePlayer,
-    Rendered, RevokeToken, RoomId, ScopedKey, Seat, SetAccountsLocation, SetReports, StateDigest,
-    StoreReport, Tick, TickBattle, TokenId, UnbindEmail, WallTime,
+    AbandonBattle, AbortBattle, AccountsLocation, ActivatePack, Added, AppendInput, BindEmail,
+    CheckCode, Clocks, CloseSession, CloseStaleReports, Command, CreateGuestWithTokens,
+    CreatePlayer, DedupFloor, Digest, DrainNode, EndBattle, EndReason, EndSessions, Entry,
+    ExpireReports, FailBattle, ForgetNode, Incarnation, Input, IssueTokens, JoinQueue, KeyScope,
+    LeaveQueue, MissingReason, NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession, OpenSession,
+    Outcome, Purpose, RaiseLevel, RecoverPlayer, RefreshExternalTokens, RefreshTokens,
+    RenamePlayer, Rendered, RevokeToken, RoomId, ScopedKey, Seat, SetAccountsLocation, SetReports,
+    StateDigest, StoreReport, Tick, TickBattle, TokenId, UnbindEmail, WallTime,
 };
 
 use crate::{
@@ -23,7 +23,12 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let ann = session("ann", "tab-1");
     let socket = || "sock-17".parse().unwrap();
     let room: RoomId = "room-________________".parse().unwrap();
-    let append = |input| AppendInput { session: session("ann", "tab-1"), room, input };
+    let append = |input| AppendInput {
+        session: session("ann", "tab-1"),
+        room,
+        input,
+        reading: Added::default(),
+    };
     let outcome = Outcome::new(2, Some(Seat::B), EndReason::TotalTimeTimeout);
     let clocks = Clocks::live(30, 900, 20_000);
     let id = NanoId::from_entropy(&[4; 32]);
@@ -51,7 +56,13 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         ),
         (
             "close-session",
-            CloseSession { session: ann.clone(), socket: socket(), grace_ms: 60_000 }.into(),
+            CloseSession {
+                session: ann.clone(),
+                socket: socket(),
+                grace_ms: 60_000,
+                was_isolated: Added::default(),
+            }
+            .into(),
         ),
         (
             "join-queue",
@@ -78,7 +89,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
             .into(),
         ),
         ("append-end-animation", append(Input::EndAnimation { by: Seat::A, id }).into()),
-        ("tick-battle", TickBattle { room, after: 3 }.into()),
+        ("tick-battle", TickBattle { room, after: 3, reading: Added::default() }.into()),
         ("end-battle", EndBattle { room, after: 4_000, outcome, digest: Digest([6; 32]) }.into()),
         ("abort-battle", AbortBattle { room, after: 0 }.into()),
         ("tick", Tick.into()),

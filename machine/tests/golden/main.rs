@@ -10,14 +10,14 @@ use std::path::PathBuf;
 
 use goldenfile::Mint;
 use serverv2_machine::{
-    AccountsLocation, ActivatePack, AppendInput, BindEmail, Blob, Clocks, CloseSession, CodeHash,
-    CodeLimits, CodecError, Command, CreateCode, CreateGuestWithTokens, CreatePlayer, Digest,
-    Effect, Email, EndBattle, EndReason, Entry, FailBattle, Incarnation, Input, Issued, JoinQueue,
-    KeyScope, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp, OpenSession, Outcome,
-    PackRef, Player, PlayerId, Proposal, Purpose, RaiseLevel, Records, RefreshTokens, Rendered,
-    Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey, SetAccountsLocation,
-    SetReports, Snapshot, StorePack, StoreReport, TokenLifetimes, WallTime, decode_entry,
-    encode_entry,
+    AccountsLocation, ActivatePack, Added, AppendInput, BindEmail, Blob, Clocks, CloseSession,
+    CodeHash, CodeLimits, CodecError, Command, CreateCode, CreateGuestWithTokens, CreatePlayer,
+    Digest, Effect, Email, EndBattle, EndReason, Entry, FailBattle, Incarnation, Input, Issued,
+    JoinQueue, KeyScope, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp, OpenSession,
+    Outcome, PackRef, Player, PlayerId, Proposal, Purpose, RaiseLevel, Records, RefreshTokens,
+    Rendered, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey,
+    SetAccountsLocation, SetReports, Snapshot, StorePack, StoreReport, TokenLifetimes, WallTime,
+    decode_entry, encode_entry,
 };
 
 mod assets;
@@ -35,6 +35,7 @@ mod people;
 mod presence;
 mod scripted;
 mod steps;
+mod witnesses;
 
 use bans::{entries_of_level_6, state_with_bans};
 use checks::{entries_with_checks, state_with_held_ticket};
@@ -69,7 +70,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 15] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 16] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -85,6 +86,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 15] {
         ("entries-1-level-14-epochs.txt", epochs::entries()),
         ("entries-1-level-12-assets.txt", assets::entries_with_assets()),
         ("entries-1-level-15-guests.txt", guests::entries()),
+        ("entries-1-level-15-witnesses.txt", witnesses::entries()),
         ("entries-1-level-13.txt", backend::entries()),
     ]
 }
@@ -99,7 +101,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 97);
+    assert_eq!(kinds.len(), 99);
 }
 
 #[test]
@@ -125,7 +127,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 16] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 17] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -142,6 +144,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 16] {
         ("snapshot-level-14-epochs.txt", epochs::state()),
         ("snapshot-level-13.txt", backend::state()),
         ("snapshot-level-15-guests.txt", guests::state()),
+        ("snapshot-level-15-witnesses.txt", witnesses::state()),
         ("snapshot-level-14.txt", owners::state()),
     ]
 }
@@ -322,12 +325,14 @@ fn populated_state() -> (Machine, MemoryRecords) {
         session: session("bob", "1"),
         socket: "bob-1".parse().unwrap(),
         grace_ms: 60_000,
+        was_isolated: Added::default(),
     };
     apply(1, None, close.into());
     let input = AppendInput {
         session: session("cat", "1"),
         room: second,
         input: Input::Select(Seat::A, "{}".into()),
+        reading: Added::default(),
     };
     apply(2, Some("retry-1"), input.into());
     let outcome = Outcome::new(2, None, EndReason::AllPetFainted);

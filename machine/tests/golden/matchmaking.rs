@@ -3,7 +3,7 @@
 //! The names in the golden file never change. In them, `party` is a private room and `line` is a queue.
 
 use serverv2_machine::{
-    ActivatePack, Applied, BlockPlayer, ChangePrivateRoom, Clocks, CloseSession, Command,
+    ActivatePack, Added, Applied, BlockPlayer, ChangePrivateRoom, Clocks, CloseSession, Command,
     CreatePlayer, Digest, Effect, EndBattle, EndReason, Entry, GlickoState, HashedPassword,
     JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored, MemoryRecords,
     NodeUp, OpenPrivateRoom, OpenSession, Outcome, Pairing, PrivateRoomChange, PrivateRoomCode,
@@ -106,6 +106,7 @@ pub(crate) fn state_with_matchmaking() -> (Machine, MemoryRecords) {
         session: session("bob", "1"),
         socket: "bob".parse().unwrap(),
         grace_ms: 60_000,
+        was_isolated: Added::default(),
     };
     world.apply(close);
 

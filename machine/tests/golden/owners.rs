@@ -1,8 +1,8 @@
 //! Fixtures for battles with an owner, from feature level 14 on.
 
 use serverv2_machine::{
-    AppendInput, Blob, Command, CommitStep, Entry, Fingerprint, Input, LimitBattles, Machine,
-    MemoryRecords, MoveBattles, NodeUp, OwnedStep, RaiseLevel, ReassignBattles, RequestId,
+    Added, AppendInput, Blob, Command, CommitStep, Entry, Fingerprint, Input, LimitBattles,
+    Machine, MemoryRecords, MoveBattles, NodeUp, OwnedStep, RaiseLevel, ReassignBattles, RequestId,
     ResumeBattle, RoomId, Seat, SuspendBattle, Tick,
 };
 
@@ -18,9 +18,26 @@ fn commands(room: RoomId) -> [(&'static str, Command); 8] {
         ("raise-level", RaiseLevel { level: 14 }.into()),
         (
             "append-input",
-            AppendInput { session: ann.clone(), room, input: Input::Ready(Seat::A) }.into(),
+            AppendInput {
+                session: ann.clone(),
+                room,
+                input: Input::Ready(Seat::A),
+                reading: Added::default(),
+            }
+            .into(),
         ),
-        ("commit-step", CommitStep { session: Some(ann), room, after: 1, input, step }.into()),
+        (
+            "commit-step",
+            CommitStep {
+                session: Some(ann),
+                room,
+                after: 1,
+                input,
+                step,
+                reading: Added::default(),
+            }
+            .into(),
+        ),
         ("suspend-battle", SuspendBattle { room, credit_ms: 300, has_failed: true }.into()),
         ("resume-battle", ResumeBattle { room, after: 3 }.into()),
         ("reassign-battles", ReassignBattles { node, incarnation }.into()),

@@ -1,7 +1,7 @@
 //! Fixtures for feature level 8: surrender, spectators, absent sessions, kicked players and protected guests.
 
 use serverv2_machine::{
-    AdvanceErasure, AppendInput, ChangePrivateRoom, ClaimGuest, CloseSession, Command,
+    Added, AdvanceErasure, AppendInput, ChangePrivateRoom, ClaimGuest, CloseSession, Command,
     CreatePlayer, Entry, ErasureStep, ExpireGuests, ExpiryStep, Input, JoinPrivateRoom, Machine,
     MemoryRecords, NodeUp, OpenPrivateRoom, OpenSession, Player, PrivateRoomChange, ProtectGuest,
     RaiseLevel, RecordVisit, RoomId, Seat, SetGuestExpiry, Spectate, TokenLifetimes, WallTime,
@@ -27,7 +27,10 @@ pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
     };
     let lifetimes = TokenLifetimes { access_ms: 20_000, refresh_ms: 50_000 };
     let commands: [(&str, Command); 17] = [
-        ("surrender", AppendInput { session: session.clone(), room, input }.into()),
+        (
+            "surrender",
+            AppendInput { session: session.clone(), room, input, reading: Added::default() }.into(),
+        ),
         ("spectate", Spectate { session: session.clone(), room: Some(room) }.into()),
         ("stop-spectating", Spectate { session, room: None }.into()),
         ("protect-guest", ProtectGuest { player: guest.id }.into()),
@@ -69,7 +72,13 @@ pub(crate) fn state_with_absent_spectator() -> (Machine, MemoryRecords) {
     let commands: [Command; 3] = [
         JoinPrivateRoom { session: dan, code, password, packs, assets, watches: false }.into(),
         ChangePrivateRoom { session: cat.clone(), change }.into(),
-        CloseSession { session: cat.clone(), socket: "cat".parse().unwrap(), grace_ms: 0 }.into(),
+        CloseSession {
+            session: cat.clone(),
+            socket: "cat".parse().unwrap(),
+            grace_ms: 0,
+            was_isolated: Added::default(),
+        }
+        .into(),
     ];
     let proposals =
         (25..).zip(commands).map(|(number, command)| proposal(number, None, command)).collect();

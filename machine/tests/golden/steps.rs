@@ -1,8 +1,8 @@
 //! Fixtures for the steps of scripted battles, from feature level 12 on.
 
 use serverv2_machine::{
-    AppendInput, AppendStep, Blob, Command, ConfirmStep, Digest, EndBattle, EndReason, Entry,
-    Fingerprint, Input, Machine, MemoryRecords, NodeUp, Outcome, RaiseLevel, RoomId, Seat,
+    Added, AppendInput, AppendStep, Blob, Command, ConfirmStep, Digest, EndBattle, EndReason,
+    Entry, Fingerprint, Input, Machine, MemoryRecords, NodeUp, Outcome, RaiseLevel, RoomId, Seat,
 };
 
 use crate::{proposal, scripted_state_with, session};
@@ -15,7 +15,10 @@ fn commands(room: RoomId) -> [(&'static str, Command); 4] {
     let step =
         AppendStep { session: Some(ann.clone()), after: 2, input: choice.clone(), ..start.clone() };
     [
-        ("append-input", AppendInput { session: ann, room, input: choice }.into()),
+        (
+            "append-input",
+            AppendInput { session: ann, room, input: choice, reading: Added::default() }.into(),
+        ),
         ("confirm-step", ConfirmStep { room, number: 1, fingerprint }.into()),
         ("append-start", start.into()),
         ("append-choice", step.into()),

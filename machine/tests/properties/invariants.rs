@@ -323,6 +323,7 @@ fn fits(input: &Input) -> bool {
         | Input::FinalResult { .. }
         | Input::Suspend { .. }
         | Input::Resume
+        | Input::Excuse { .. }
         | Input::Pause { .. } => true,
     }
 }

@@ -6,14 +6,15 @@ use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, AccessChange, ActivatePack, AppendInput, BanTarget, Blob,
+    AbandonBattle, AbortBattle, AccessChange, ActivatePack, Added, AppendInput, BanTarget, Blob,
     ChangeAccess, ClaimGuest, Clocks, CloseSession, Command, CreateGuestWithTokens, CreatePlayer,
     Digest, DrainNode, EndBattle, EndBattleWithReason, EndReason, EndSessions, ErasePlayer,
-    FailBattle, ForgetNode, Incarnation, Input, JoinQueue, LATEST_LEVEL, LeaveQueue, LeaveReason,
-    LiftBan, LimitBattles, MoveBattles, NanoId, NodeGone, NodeUp, OpenSession, Outcome,
-    PauseClocks, ProtectGuest, PutBan, QueueConfig, RaiseLevel, ReassignBattles, RefreshTokens,
-    RenamePlayer, RevokeToken, RuleSetChoice, SaveCheckpoint, Score, Seat, Seats, SetEngines,
-    SocketId, Spectate, Standing, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
+    FailBattle, ForgetNode, HoldAbsentSeats, Incarnation, Input, JoinQueue, LATEST_LEVEL,
+    LeaveQueue, LeaveReason, LiftBan, LimitBattles, MoveBattles, NanoId, NodeGone, NodeUp,
+    OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, QueueConfig, RaiseLevel,
+    ReassignBattles, RefreshTokens, RenamePlayer, RevokeToken, RuleSetChoice, SaveCheckpoint,
+    Score, Seat, Seats, Serving, SetEngines, SocketId, Spectate, Standing, StateDigest, Tick,
+    TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -27,6 +28,10 @@ impl World {
     ) -> Result<Command, ScriptError> {
         Ok(match name {
             "up" | "gone" | "drain" | "reassign" => self.node_command(name, args)?,
+            "serving" => {
+                Serving { behind_ms: args.take_key("behind").map_or(Ok(0), number)? }.into()
+            }
+            "hold" => HoldAbsentSeats { since_ms: 3_000 }.into(),
             "limit" => {
                 LimitBattles { limit: args.take_key("battles").map(number).transpose()? }.into()
             }
@@ -182,7 +187,8 @@ impl World {
             }
             "close" => {
                 let grace_ms = args.take_key("grace").map_or(Ok(0), number)?;
-                CloseSession { session, socket, grace_ms }.into()
+                let was_isolated = Added(args.next_pos() == Some("isolated"));
+                CloseSession { session, socket, grace_ms, was_isolated }.into()
             }
             "join" => {
                 let team = match args.take_key("team-length") {
@@ -233,7 +239,7 @@ impl World {
                 _ => Input::Tick,
             },
         };
-        Ok(AppendInput { session, room, input }.into())
+        Ok(AppendInput { session, room, input, reading: Added::default() }.into())
     }
 
     /// Parses `create-holder NAME`, `refresh NAME tN` and `revoke tN`. `t2` is the second token ever issued, and
@@ -292,7 +298,7 @@ impl World {
         }
         let after = number(args.take_key("after").ok_or("after= is missing")?)?;
         Ok(match name {
-            "tick-battle" => TickBattle { room, after }.into(),
+            "tick-battle" => TickBattle { room, after, reading: Added::default() }.into(),
             "checkpoint" => {
                 let bytes = vec![b'c'; number(args.take_key("bytes").ok_or("bytes= is missing")?)?];
                 SaveCheckpoint { room, after, bytes: Blob(bytes.into()) }.into()

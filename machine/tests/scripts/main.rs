@@ -60,7 +60,7 @@ macro_rules! areas {
     )*};
 }
 
-areas! { absences bans checks codes correspondence erasing queues nodes external packs private_rooms players ratings rematches replay reports results seats sessions matchmaking rooms battles dedup snapshot tokens }
+areas! { absences bans checks codes correspondence erasing queues nodes external packs private_rooms players ratings rematches replay reports results seats sessions matchmaking rooms battles dedup snapshot tokens witnesses }
 
 fn run_area(area: &str) {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);

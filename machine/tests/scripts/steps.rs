@@ -2,7 +2,7 @@
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    AppendStep, Blob, Command, CommitStep, ConfirmStep, Fingerprint, Input, OwnedStep,
+    Added, AppendStep, Blob, Command, CommitStep, ConfirmStep, Fingerprint, Input, OwnedStep,
     ResumeBattle, Seat, SuspendBattle,
 };
 
@@ -46,7 +46,9 @@ impl World {
         let after = key("after")?.ok_or("after= is missing")?;
         if name == "commit" {
             let step = OwnedStep { origin: None, fingerprint: Fingerprint::default(), result };
-            return Ok(CommitStep { session, room, after, input, step }.into());
+            return Ok(
+                CommitStep { session, room, after, input, step, reading: Added::default() }.into()
+            );
         }
         Ok(AppendStep { session, room, after, input, result }.into())
     }

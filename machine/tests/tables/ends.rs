@@ -92,7 +92,12 @@ fn partner_who_leaves_is_rated_with_the_side_only_if_excused() {
         world.ok(assign(&[0, 1, 2, 3], LIVE));
         world.all_ready();
         let (room, drawn) = (world.battle().id, sides(&[&[0, 3], &[1, 2]]));
-        world.ok(AppendInput { session: session(3), room, input: Input::Surrender(Seat::D) });
+        world.ok(AppendInput {
+            session: session(3),
+            room,
+            input: Input::Surrender(Seat::D),
+            reading: Added::default(),
+        });
         world.end(&[1, 2, 3, 4], EndSides { excused, ..drawn.clone().into() });
         let result = ResultsView::new(&world.records).get(room).unwrap();
         assert_eq!(result.seats[Seat::D].rating.as_ref().unwrap().1.value, value);
@@ -106,7 +111,7 @@ fn player_who_gives_up_before_the_start_has_not_played() {
     world.ok(assign(&[0, 1], LIVE));
     let room = world.battle().id;
     for input in [Input::Ready(Seat::A), Input::Surrender(Seat::A)] {
-        world.ok(AppendInput { session: session(0), room, input });
+        world.ok(AppendInput { session: session(0), room, input, reading: Added::default() });
     }
     let result = ResultsView::new(&world.records).get(room).unwrap();
     assert_eq!(

@@ -142,6 +142,7 @@ impl World {
             session: session(number),
             socket: "k".parse().unwrap(),
             grace_ms: GRACE_MS,
+            was_isolated: Added::default(),
         });
     }
 
@@ -159,7 +160,12 @@ impl World {
     pub(crate) fn all_ready(&mut self) {
         let (room, sessions) = (self.battle().id, self.battle().seats.map(|it| it.session.clone()));
         for (seat, session) in sessions.seats().zip(sessions) {
-            self.ok(AppendInput { session, room, input: Input::Ready(seat) });
+            self.ok(AppendInput {
+                session,
+                room,
+                input: Input::Ready(seat),
+                reading: Added::default(),
+            });
         }
     }
 

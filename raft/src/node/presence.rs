@@ -1,4 +1,4 @@
-//! Node liveness. The leader marks unresponsive nodes dead. A process that is marked dead while still running rejoins
+//! Node liveness. The leader marks nodes dead that do not respond, or that have battles and commit nothing. A process that is marked dead while still running rejoins
 //! under its next incarnation.
 
 use std::collections::BTreeMap;
@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
-use serverv2_machine::{Incarnation, NodeGone, NodeId, ReassignBattles};
+use serverv2_machine::limits::SERVING_INTERVAL_MS;
+use serverv2_machine::{Incarnation, LogTime, NodeGone, NodeId, ReassignBattles};
 use tokio::time::Instant;
 
 use super::{NodeConfig, RaftNode};
@@ -21,22 +22,64 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A sleep that takes longer than this means that the process was paused.
 const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 
+/// Least time for which a `Serving` may be late. A busy node commits later than it answers heartbeats.
+const SERVING_TIMEOUT_MIN: Duration = Duration::from_secs(3);
+/// Time that a new process has for its first `Serving`, because it is live before it serves.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// For each live process: the log time of its last `Serving`, and the deadline for the next.
+#[derive(Default)]
+struct Servings(BTreeMap<(NodeId, Incarnation), Expected>);
+
+struct Expected {
+    served_at: LogTime,
+    by: Instant,
+}
+
+impl Servings {
+    /// Returns the processes that have duties and have not shown that they serve. Under overload all may be late, so it
+    /// returns none unless a majority is on time.
+    fn late(&mut self, leader: &RaftNode, timeout: Duration) -> Vec<(NodeId, Incarnation)> {
+        let Some(state) = leader.shared_state.try_read() else { return Vec::new() };
+        let (machine, now) = (&state.machine, Instant::now());
+        let next =
+            now + Duration::from_millis(SERVING_INTERVAL_MS) + timeout.max(SERVING_TIMEOUT_MIN);
+        let mut earlier = std::mem::take(&mut self.0);
+        for node in machine.nodes().filter(|it| it.live) {
+            let key = (node.id, node.incarnation);
+            let by = match earlier.remove(&key) {
+                None => now + STARTUP_TIMEOUT,
+                Some(it) if it.served_at != node.served_at => next,
+                Some(it) if machine.has_duties(node.id) => it.by,
+                Some(it) => it.by.max(next),
+            };
+            self.0.insert(key, Expected { served_at: node.served_at, by });
+        }
+        let late: Vec<_> =
+            self.0.iter().filter(|(_, it)| it.by < now).map(|(key, _)| *key).collect();
+        if 2 * late.len() < self.0.len() { late } else { Vec::new() }
+    }
+}
+
 /// While this node is the leader, proposes `NodeGone` for unresponsive nodes.
 pub(crate) async fn monitor_liveness(node: Weak<RaftNode>, config: NodeConfig) {
     let timeout = Duration::from_millis(config.node_gone_after_ms);
     let heartbeat = Duration::from_millis(config.heartbeat_ms);
     // For each process: its last acknowledgement, or when this leader started tracking it.
     let mut last_seen: BTreeMap<(u64, Incarnation), Instant> = BTreeMap::new();
+    let mut servings = Servings::default();
     loop {
         let slept = Instant::now();
         next_poll(CHECK_INTERVAL).await;
         if slept.elapsed() > PAUSE_THRESHOLD {
             // This process was paused, so it could not have received any acknowledgements.
             last_seen.clear();
+            servings.0.clear();
         }
         let Some(node) = node.upgrade() else { return };
         let Some(acked) = ack_ages(&node) else {
             last_seen.clear();
+            servings.0.clear();
             continue;
         };
         let now = Instant::now();
@@ -58,6 +101,15 @@ pub(crate) async fn monitor_liveness(node: Weak<RaftNode>, config: NodeConfig) {
                 }
             } else if id != node.id() && age.is_none_or(|age| age > 2 * heartbeat) {
                 reassign_if_exited(&node, id, incarnation).await;
+            }
+        }
+        for (id, incarnation) in servings.late(&node, timeout) {
+            let gone = NodeGone { node: id, incarnation, grace_ms: config.grace_ms };
+            if node.propose(gone, None).await.is_ok() {
+                tracing::warn!(
+                    node = id.0,
+                    "marked a node dead that commits nothing; check that it can reach the other nodes"
+                );
             }
         }
     }

@@ -201,12 +201,16 @@ impl BuiltinBattle {
         true
     }
 
-    pub(super) fn end(&mut self, outcome: Outcome, step: &mut Step<'_>) {
+    pub(super) fn stop(&mut self) {
         self.status = Status::Ended;
         self.phase = Phase::Ended;
         self.prompts = [None; 2];
         self.chosen = [None; 2];
         self.clocks.stop();
+    }
+
+    pub(super) fn end(&mut self, outcome: Outcome, step: &mut Step<'_>) {
+        self.stop();
         self.outcome = Some(outcome);
         let winner = outcome.sole_winner().map(|seat| self.sides[seat.index()].player);
         let reason = reason_on_wire(outcome.reason);

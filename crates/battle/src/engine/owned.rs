@@ -55,8 +55,8 @@ pub struct CurrentViews {
 
 /// The step to prepare.
 pub enum Intent {
-    /// A player's valid choice, and the time at which their node received it.
-    Choice(Seat, Arc<str>, LogTime),
+    /// A player's valid choice, and the time at which their node received it, unless it has a reading.
+    Choice(Seat, Arc<str>, Option<LogTime>),
     /// The battle's failure, if this refusal of a choice, with its reason, shows that the player cannot move.
     Refused(Seat, Arc<str>, Arc<str>),
     /// The start, the timeout or the call of `leave` that is due.

@@ -4,7 +4,8 @@
 //! the mailbox holds its work until it returns. Replays run sequentially. They share rules processes with live battles,
 //! one call at a time. A room also returns here from a recovery (`host/owned/recovery.rs`) or a helper (`host/offload.rs`).
 //!
-//! While a player on this node waits for a replay, the battle's clocks are paused through the Raft log.
+//! A replay costs no player time, because it delays their prompts (`host/witness.rs`). Feature level 14 has no readings,
+//! so there the battle's clocks are paused through the Raft log.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{SendError, Sender, channel};
@@ -158,6 +159,9 @@ pub(super) async fn pause_clocks(
     room: RoomId,
     mut finished: oneshot::Receiver<()>,
 ) {
+    if cluster.read(|machine, _| machine.has_witnesses()).value {
+        return;
+    }
     let mut renew_at = PerSeat::<Option<Instant>>::default();
     loop {
         for (seat, renew_at) in Seat::ALL.into_iter().zip(renew_at.iter_mut()) {

@@ -7,7 +7,7 @@ use serverv2_raft::Cluster;
 
 use super::failed;
 use super::repair::count;
-use super::room::{PROPOSAL_RETRY_INTERVAL, abort};
+use super::room::{Due, PROPOSAL_RETRY_INTERVAL, abort};
 use super::work::RoomWork;
 use super::worker::Worker;
 
@@ -33,7 +33,7 @@ impl Worker {
             }
             if room.is_idle(me) {
                 self.rooms.remove(&id);
-                self.exchange.prompts.remove(id);
+                self.exchange.witness.remove(id);
                 continue;
             }
             room.replica.resend_state(now);
@@ -67,8 +67,8 @@ impl Worker {
                     let previous =
                         room.proposed.replace((room.replica.last_input(), Instant::now()));
                     match room.due(id) {
-                        Some(Command::TickBattle(_)) if room.is_scripted() => deadlines.push(id),
-                        Some(command) => {
+                        Some(Due::Deadline) => deadlines.push(id),
+                        Some(Due::Command(command)) => {
                             if let Command::FailBattle(failed) = &command {
                                 let record = room.replica.battle().record();
                                 if previous.is_none_or(|(after, _)| after != failed.after) {

@@ -9,7 +9,6 @@ mod checkpoints;
 mod ended;
 mod exchange;
 mod forward;
-mod prompts;
 mod rebuild;
 mod recovery;
 mod schedule;
@@ -205,8 +204,6 @@ impl Worker {
             if input.owned_step().is_some() {
                 room.owned.failures = 0;
             }
-            let sent_at = if is_live { self.cluster.log_time() } else { input.at };
-            self.exchange.prompts.note(&room.replica, input, sent_at);
         }
         room.assess(me);
         let restore = |before| Source::read(&self.cluster, id, 0)?.copy(&self.engines, &before);

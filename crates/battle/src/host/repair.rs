@@ -18,6 +18,7 @@ use serverv2_machine::{BattleSetup, Digest, NumberedInput, RoomId, RuleSetId, St
 use tracing::field::display;
 use tracing::{Span, debug, error, warn};
 
+use super::room::HostedRoom;
 use super::room::PeerDigest;
 use super::work::InputCause;
 use super::worker::Worker;
@@ -80,13 +81,22 @@ impl Worker {
         self.cluster.read(|machine, _| Some(machine.room(id)?.mode?.rule_set.clone())).value
     }
 
-    /// Feeds inputs to a replica. An engine panic affects only that battle, not the worker.
+    /// Feeds inputs to a replica, and has the players' stopwatches follow it.
     pub(super) fn consume(
         &mut self,
         id: RoomId,
         inputs: &[NumberedInput],
         causes: &[(u32, InputCause)],
     ) {
+        self.feed(id, inputs, causes);
+        let is_served = |it: &&HostedRoom| it.replica.is_sound() && !it.needs_replay;
+        if let Some(room) = self.rooms.get(&id).filter(is_served) {
+            self.exchange.witness.follow(&room.replica);
+        }
+    }
+
+    /// An engine panic affects only that battle, not the worker.
+    fn feed(&mut self, id: RoomId, inputs: &[NumberedInput], causes: &[(u32, InputCause)]) {
         for input in inputs {
             let room = self.rooms.get_mut(&id);
             let Some(room) = room.filter(|it| !it.replica.is_broken() && !it.is_interrupted())

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
     AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleWithReason, EndWithDetails,
-    FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SaveCheckpoint, SocketId, TickBattle,
+    FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SaveCheckpoint, SocketId,
 };
 use serverv2_raft::log_limited;
 
@@ -31,6 +31,13 @@ pub struct PeerDigest {
     pub digest: Digest,
     /// Whether that replica was rebuilt after diverging.
     pub rebuilt: bool,
+}
+
+/// What a room needs next.
+pub(super) enum Due {
+    Command(Command),
+    /// A deadline has passed in log time (`deadlines.rs`).
+    Deadline,
 }
 
 pub(super) struct HostedRoom {
@@ -135,8 +142,14 @@ impl HostedRoom {
             && self.turn_recorded < self.replica.last_input()
     }
 
-    /// Returns the command to propose for the replica's state, or `None` if the replica is broken.
-    pub(super) fn due(&self, room: RoomId) -> Option<Command> {
+    /// Returns the time for which something has been due since the last input.
+    pub(super) fn overdue_for(&self) -> Duration {
+        let since = self.due_since.filter(|(after, _)| *after == self.replica.last_input());
+        since.map_or(Duration::ZERO, |(_, at)| at.elapsed())
+    }
+
+    /// Returns what the replica's state calls for, or `None` if the replica is broken.
+    pub(super) fn due(&self, room: RoomId) -> Option<Due> {
         let after = self.replica.last_input();
         if self.replica.is_broken() {
             return None;
@@ -144,7 +157,7 @@ impl HostedRoom {
         let timed_out = self.replica.timed_out;
         let has_timeouts = timed_out.iter().any(|it| *it);
         let sides = self.replica.battle().end_sides();
-        Some(match self.replica.end() {
+        Some(Due::Command(match self.replica.end() {
             Some((outcome, digest)) => {
                 let end = EndBattle { room, after, outcome, digest };
                 let reason = self.replica.battle().scripted_end_reason();
@@ -167,11 +180,11 @@ impl HostedRoom {
             None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
                 None if self.replica.is_suspended() => ResumeBattle { room, after }.into(),
-                None if self.replica.ready_deadline().is_some() => abort(room, after),
+                None if self.replica.ready_deadline().is_some() => return Some(Due::Deadline),
                 None if self.has_new_turn() => self.replica.record_turn(self.turn_recorded).into(),
-                None => TickBattle { room, after }.into(),
+                None => return Some(Due::Deadline),
             },
-        })
+        }))
     }
 
     /// Returns a checkpoint to propose, if one is due.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use serverv2_machine::{
-    AppendInput, BattleSetup, CreatePlayer, Incarnation, Input, JoinQueue, LogTime, NodeId,
+    Added, AppendInput, BattleSetup, CreatePlayer, Incarnation, Input, JoinQueue, LogTime, NodeId,
     NumberedInput, OpenSession, PackRef, PlayerId, RequestId, RoomId, Seat, SessionKey, SetupSeat,
     SocketId, WallTime,
 };
@@ -324,7 +324,7 @@ async fn append(
     for NumberedInput { input, .. } in inputs {
         let (Input::Ready(seat) | Input::Select(seat, _)) = input else { unreachable!() };
         let session = session_of(setup, *seat);
-        let append = AppendInput { session, room, input: input.clone() };
+        let append = AppendInput { session, room, input: input.clone(), reading: Added::default() };
         fixture.node.cluster.propose(append, None).await.unwrap();
     }
 }

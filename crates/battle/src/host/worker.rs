@@ -351,7 +351,7 @@ impl Worker {
     }
 
     fn remove(&mut self, id: RoomId) {
-        self.exchange.prompts.remove(id);
+        self.exchange.witness.remove(id);
         if let Some(mut room) = self.rooms.remove(&id) {
             room.replica.close(Closing::default());
         }

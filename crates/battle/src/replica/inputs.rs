@@ -24,6 +24,7 @@ impl Replica {
             return Err(InputGap);
         }
         self.battle.owned_mut().into_iter().for_each(|owned| owned.begin_input(input));
+        self.correct_clocks(input);
         let mut answered = PerSeat::default();
         if input.input == Input::Tick {
             let timers = self.timers(input.at, input.wall);
@@ -54,9 +55,23 @@ impl Replica {
         Ok(())
     }
 
+    /// Gives the players back the time that was not theirs, before the input counts.
+    fn correct_clocks(&mut self, NumberedInput { input, reading, at, .. }: &NumberedInput) {
+        let by = match *input {
+            Input::Select(seat, _) => Some(seat),
+            Input::Excuse { seat, back_ms, hold_ms, is_provoked } => {
+                return self.ready_clocks[seat].excuse(*at, back_ms, hold_ms, is_provoked);
+            }
+            _ => None,
+        };
+        if let Some(reading) = **reading {
+            self.battle.clock_state_mut().apply_reading(reading, by, *at);
+        }
+    }
+
     /// Returns the remaining players whose time is over at a tick.
     fn overdue(&self, input: &NumberedInput) -> Vec<Seat> {
-        if input.input != Input::Tick || !self.setup.pack.is_scripted() {
+        if input.input != Input::Tick {
             return Vec::new();
         }
         let clocks = self.battle.clocks(input.at, input.wall);
@@ -70,7 +85,9 @@ impl Replica {
             // The rules' `leave` may give a loss on time another result.
             let is_forfeit =
                 self.battle.owned().is_some_and(|it| it.has_owner() && it.timed_out().is_none());
-            let has_lost = self.battle.progress().result.is_some_and(|it| {
+            // The state machine reads the built-in game's loss on time from its outcome.
+            let result = self.battle.progress().result.filter(|_| self.setup.pack.is_scripted());
+            let has_lost = result.is_some_and(|it| {
                 (is_forfeit || it.reason == EndReason::TotalTimeTimeout)
                     && it.score(seat) != Some(Score::Won)
             });
@@ -190,6 +207,7 @@ fn advance(
         Input::ExtendClocks { .. }
         | Input::Suspend { .. }
         | Input::Resume
+        | Input::Excuse { .. }
         | Input::AddTime { .. }
         | Input::Holiday { .. }
         | Input::RoundTrip { .. } => {

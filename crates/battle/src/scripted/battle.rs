@@ -253,8 +253,12 @@ impl Battle for ScriptedBattle {
             return self.progress();
         }
         self.clocks.settle(call.now);
+        let reason = EndReason::TotalTimeTimeout;
+        if let Some(losers) = self.clocks.tied_losers() {
+            self.forfeit_together(&losers, (reason, reason_on_wire(reason)), call, sink);
+            return self.progress();
+        }
         if let Some(loser) = self.loser(&self.clocks) {
-            let reason = EndReason::TotalTimeTimeout;
             match self.clocks.has_left(loser) {
                 true => self.end_for_remaining(sink),
                 false => self.forfeit(loser, (reason, reason_on_wire(reason)), call, sink),
@@ -408,8 +412,12 @@ impl Battle for ScriptedBattle {
         self.apply_clock_input(input, call.now);
     }
 
-    fn deadline(&self, seat: Seat) -> Option<LogTime> {
-        self.clocks.deadline(seat)
+    fn clock_state(&self) -> &Clocks {
+        &self.clocks
+    }
+
+    fn clock_state_mut(&mut self) -> &mut Clocks {
+        &mut self.clocks
     }
 
     fn end_as(&mut self, outcome: Outcome, reason: &str, sink: &mut dyn Sink) {

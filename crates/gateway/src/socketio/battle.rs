@@ -77,16 +77,14 @@ impl Gateway {
         let Some((room, seat)) = service.seat_of(&socket) else {
             return ack_without_battle(responder);
         };
+        let witness = service.host.witness();
+        let _wait = match responder.event() {
+            Event::GetAvailableSelection => witness.wait_for_choices((room, seat)),
+            _ => witness.wait((room, seat)),
+        };
         if is_get_state && let Err(error) = service.fetch_view(room, seat).await {
             return responder.fail(&error);
         }
-        let asks_choices = responder.event() == Event::GetAvailableSelection;
-        let note = |is_answered| {
-            if asks_choices {
-                service.host.note_choices_query((room, seat), is_answered);
-            }
-        };
-        note(false);
         let own = socket.session.player;
         let cluster = service.cluster.clone();
         let query = move |replica: Option<&mut Replica>| {
@@ -123,7 +121,6 @@ impl Gateway {
         // The socket's next event waits for this, so acks stay in order. If the query never runs, dropping its
         // responder reports the battle as busy.
         let _ = service.query_replica(room, deadline.max(worker_deadline()), query).await;
-        note(true);
     }
 }
 

@@ -31,14 +31,14 @@ pub(crate) async fn close_polling(mut sessions: PollingCloseQueue, service: Rout
     }
 }
 
-/// Middleware that refuses new sessions while the node is stopping, so that clients retry and reach another node.
+/// Middleware that refuses new sessions while the node is stopping or isolated, so that clients retry and reach another node.
 pub(super) async fn refuse_new_sessions(
     State(gateway): State<Arc<Gateway>>,
     request: Request,
     next: Next,
 ) -> Response {
     let query = request.uri().query().unwrap_or_default();
-    let is_refused = gateway.service.is_stopping()
+    let is_refused = gateway.service.refuses_connections()
         && request.uri().path().starts_with("/socket.io")
         && !query.split('&').any(|pair| pair.starts_with("sid="));
     if is_refused {

@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 use serverv2_battle::arcadia::selection;
 use serverv2_battle::engine::forms::too_long;
 use serverv2_battle::engine::{ChoiceResult, Selection};
-use serverv2_battle::host::{ForwardedChoice, Verdict};
+use serverv2_battle::host::{ForwardedChoice, Verdict, Wait};
 use serverv2_battle::replica::{Choice, InputResult};
 use serverv2_machine::{Input, Numbered, Reply, RoomId, Seat};
 use serverv2_raft::{CommandOutcome, ProposeError};
@@ -27,7 +27,7 @@ impl Service {
         let Some((room, seat)) = self.seat_of(&req.socket) else {
             return self.refuse(req, TOO_LATE).await;
         };
-        let has_owner = self.has_owner(room);
+        let (has_owner, wait) = (self.has_owner(room), self.host.witness().wait((room, seat)));
         let selection = match has_owner {
             true => self.scripted_selection(room, seat, value).await,
             false => selection::parse(value, req.socket.session.player).map_err(|_| MALFORMED),
@@ -42,17 +42,19 @@ impl Service {
         let is_offered = |last| req.socket.is_offered((room, seat), last, (&selection, prompt));
         if last_input.value.is_some_and(is_offered) {
             let input = Input::Select(seat, selection.to_log().into());
-            return self.propose_input(req, room, input).await;
+            return self.propose_choice(req, room, input, wait).await;
         }
         let choice = Choice { seat, selection, prompt };
         if has_owner {
-            return self.forward_choice(req, room, choice, value["type"] == "surrender").await;
+            return self
+                .forward_choice(req, (room, wait), choice, value["type"] == "surrender")
+                .await;
         }
         let input = self.query_replica(room, worker_deadline(), move |replica| {
             replica.ok_or(TOO_LATE)?.resolve(choice).map_err(Error::Choice)
         });
         match req.await_replica(input).await.flatten() {
-            Ok(input) => self.propose_input(req, room, input).await,
+            Ok(input) => self.propose_choice(req, room, input, wait).await,
             Err(error) => self.refuse(req, error).await,
         }
     }
@@ -91,7 +93,7 @@ impl Service {
     async fn forward_choice(
         &self,
         mut req: Request<impl Responder>,
-        room: RoomId,
+        (room, wait): (RoomId, Option<Wait>),
         choice: Choice,
         may_give_up: bool,
     ) {
@@ -100,6 +102,7 @@ impl Service {
             room,
             &choice,
             (req.socket.session.clone(), req.key.clone()),
+            wait.as_ref(),
         );
         let Choice { seat, selection, .. } = choice;
         if may_give_up {

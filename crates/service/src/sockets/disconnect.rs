@@ -17,7 +17,7 @@ pub enum DisconnectReason {
     Revoked,
     /// Its session was ended on request.
     Ended,
-    /// This node cannot confirm that its token is still valid.
+    /// This node cannot reach a majority.
     Isolated,
     /// This node is shutting down.
     Draining,
@@ -50,7 +50,7 @@ impl DisconnectReason {
             Self::MarkedDead => "this node was marked dead",
             Self::Revoked => "its token was revoked",
             Self::Ended => "its session was ended",
-            Self::Isolated => "its token cannot be validated",
+            Self::Isolated => "this node cannot reach a majority",
             Self::Draining => "this node is shutting down",
             Self::Disconnected => "its player was disconnected on request",
         }

@@ -104,7 +104,7 @@ fn join(name: &str) -> JoinQueue {
 
 fn close(name: &str) -> CloseSession {
     let OpenSession { session, socket, .. } = open(name);
-    CloseSession { session, socket, grace_ms: 60_000 }
+    CloseSession { session, socket, grace_ms: 60_000, was_isolated: crate::Added::default() }
 }
 
 #[test]

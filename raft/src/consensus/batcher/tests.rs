@@ -5,7 +5,8 @@ use std::collections::HashSet;
 use openraft::vote::leader_id_adv::LeaderId;
 use serverv2_machine::limits::REPORT_BYTES_MAX;
 use serverv2_machine::{
-    Blob, CloseSession, Incarnation, JoinQueue, NodeId, Rendered, SessionKey, StoreReport, Tick,
+    Added, Blob, CloseSession, Incarnation, JoinQueue, NodeId, Rendered, SessionKey, StoreReport,
+    Tick,
 };
 
 use super::*;
@@ -76,7 +77,15 @@ async fn session_burst_is_sent_with_next_command_or_after_delay() {
         request
     };
     let close_session = || {
-        send(CloseSession { session: session(), socket: "k".parse().unwrap(), grace_ms: 0 }.into())
+        send(
+            CloseSession {
+                session: session(),
+                socket: "k".parse().unwrap(),
+                grace_ms: 0,
+                was_isolated: Added::default(),
+            }
+            .into(),
+        )
     };
     let poll_batch = |waiting: &mut ProposalQueue| {
         let batch = tokio::task::unconstrained(waiting.next()).now_or_never().flatten();

@@ -1,4 +1,4 @@
-//! The messages that nodes relay about battles with an owner. Any of them can be lost or repeated.
+//! The messages that nodes relay about battles with an owner, and about deadlines. Any of them can be lost or repeated.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{Checkpoint, NodeId, RequestId, RoomId, Seat};
+use serverv2_machine::{Checkpoint, NodeId, RequestId, RoomId, Seat, with_fields_of};
 use serverv2_raft::{Cluster, RELAY_BYTES_MAX};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
@@ -16,13 +16,13 @@ use tracing::debug;
 use super::checkpoints::WaitingCheckpoints;
 use super::ended::ENDING_TIMEOUT;
 use super::forward::{ForwardedChoice, PendingChoices, Verdict};
-use super::prompts::PromptDelays;
 use super::rebuild::Source;
 use super::transcripts::Transcripts;
 use crate::engine::Viewer;
 use crate::engine::owned::{CurrentViews, Transcript, TranscriptKey};
 use crate::engines::Engines;
 use crate::host::mailbox::Mailboxes;
+use crate::host::witness::Witness;
 use crate::replica::Replica;
 
 /// Time for which a node waits for a transcript or a copy. It then runs the rules itself.
@@ -54,8 +54,8 @@ pub(super) enum Message {
     Describe { id: RequestId, needs_copy: bool },
     /// The answer, if the owner has a replica.
     Description(RequestId, Option<Description>),
-    /// Asks any node for an empty `Description`, which follows the choices that it has forwarded. It waits for as
-    /// long as the prompts up to this input were delayed there.
+    /// Asks any node for an empty `Description`, which follows the choices that it has forwarded. It waits until
+    /// the players whose deadline follows this input have used up their time by its stopwatches.
     Ping { id: RequestId, after: u32 },
     /// Asks any node for a player's last messages of a battle that is over.
     RenderEnding(RequestId, EndingRequest),
@@ -88,13 +88,20 @@ pub(in crate::host) struct Description {
     pub(in crate::host) views: CurrentViews,
 }
 
-fn encode(value: &impl Serialize) -> Arc<[u8]> {
-    bincode::serde::encode_to_vec(value, bincode::config::standard()).unwrap_or_default().into()
+/// A message has the fields of the cluster's feature level. One that crosses a raise may be lost.
+fn encode(cluster: &Cluster, value: &impl Serialize) -> Arc<[u8]> {
+    let encode = || bincode::serde::encode_to_vec(value, bincode::config::standard());
+    with_fields_of(level(cluster), encode).unwrap_or_default().into()
 }
 
-fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+fn level(cluster: &Cluster) -> u32 {
+    cluster.read(|machine, _| machine.level()).value
+}
+
+fn decode<T: DeserializeOwned>(cluster: &Cluster, bytes: &[u8]) -> Option<T> {
     let config = bincode::config::standard().with_limit::<{ 4 * RELAY_BYTES_MAX }>();
-    let decoded = bincode::serde::decode_from_slice(bytes, config);
+    let decoded =
+        with_fields_of(level(cluster), || bincode::serde::decode_from_slice(bytes, config));
     decoded
         .inspect_err(|error| debug!(%error, "cannot decode a relayed message"))
         .ok()
@@ -106,7 +113,7 @@ pub(in crate::host) struct Exchange {
     pub(in crate::host) cluster: Cluster,
     pub(super) runtime: tokio::runtime::Handle,
     pub(super) engines: Engines,
-    pub(in crate::host) prompts: PromptDelays,
+    pub(in crate::host) witness: Arc<Witness>,
     pub(in crate::host) checkpoints: WaitingCheckpoints,
     mailboxes: Mailboxes,
     pub(super) choices: PendingChoices,
@@ -131,7 +138,7 @@ impl Exchange {
             cluster: cluster.clone(),
             runtime: tokio::runtime::Handle::current(),
             engines: engines.clone(),
-            prompts: PromptDelays::default(),
+            witness: Witness::start(cluster),
             checkpoints: WaitingCheckpoints::default(),
             mailboxes,
             choices,
@@ -150,11 +157,13 @@ impl Exchange {
     }
 
     pub(super) fn send(&self, to: NodeId, room: RoomId, message: &Message) {
-        self.cluster.relay(to, encode(&(room, message)));
+        self.cluster.relay(to, encode(&self.cluster, &(room, message)));
     }
 
     fn receive(self: &Arc<Self>, from: NodeId, bytes: &Arc<[u8]>) {
-        let Some((room, message)) = decode::<(RoomId, Message)>(bytes) else { return };
+        let Some((room, message)) = decode::<(RoomId, Message)>(&self.cluster, bytes) else {
+            return;
+        };
         match message {
             Message::Choice(choice) => {
                 _ = self.mailboxes.of(room).write(room, |work| work.add_choice(choice));
@@ -185,12 +194,7 @@ impl Exchange {
             Message::Ping { id, after } => {
                 let exchange = self.clone();
                 let answer = async move {
-                    let delay =
-                        || exchange.prompts.longest(room, after, exchange.cluster.log_time());
-                    while delay().is_none() {
-                        sleep(FETCH_DELAY).await;
-                    }
-                    sleep(delay().unwrap_or_default()).await;
+                    exchange.witness.confirm_deadline(room, after).await;
                     exchange.send(from, room, &Message::Description(id, None));
                 };
                 self.runtime.spawn(async { _ = timeout(OWNER_TIMEOUT, answer).await });
@@ -261,14 +265,15 @@ impl Exchange {
         nodes.sort();
         nodes.dedup();
         if !nodes.is_empty() {
-            let message = encode(&(room, Message::Transcript(key), transcript));
+            let message = encode(&self.cluster, &(room, Message::Transcript(key), transcript));
             nodes.into_iter().for_each(|node| self.cluster.relay(node, message.clone()));
         }
     }
 
     pub(super) fn transcript(&self, room: RoomId, key: TranscriptKey) -> Option<Transcript> {
         let message = self.transcripts.lock().get((room, key))?;
-        decode::<(RoomId, Message, Transcript)>(&message).map(|(_, _, transcript)| transcript)
+        decode::<(RoomId, Message, Transcript)>(&self.cluster, &message)
+            .map(|(_, _, transcript)| transcript)
     }
 
     /// Asks the owner for a transcript until it arrives. Returns `false` after [`OWNER_TIMEOUT`].
@@ -317,8 +322,13 @@ impl Exchange {
         timeout(OWNER_TIMEOUT, answer).await.ok()?
     }
 
-    /// Returns whether all these nodes answer within [`OWNER_TIMEOUT`].
-    pub(super) async fn reaches(&self, nodes: &[NodeId], room: RoomId, after: u32) -> bool {
+    /// Returns whether all these nodes confirm the deadline after an input within [`OWNER_TIMEOUT`].
+    pub(in crate::host) async fn confirms_deadline(
+        &self,
+        nodes: &[NodeId],
+        room: RoomId,
+        after: u32,
+    ) -> bool {
         let answers: Vec<_> = nodes
             .iter()
             .map(|node| self.ask(&self.descriptions, *node, room, |id| Message::Ping { id, after }))

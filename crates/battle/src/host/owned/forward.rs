@@ -7,13 +7,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    LogTime, Machine, Rejection, Reply, RequestId, RoomId, ScopedKey, Seat, SessionKey,
+    Added, AddedReading, LogTime, Machine, Rejection, Reply, RequestId, RoomId, ScopedKey, Seat,
+    SessionKey,
 };
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 use super::exchange::{Exchange, Message};
+use crate::host::witness::Wait;
 use crate::replica::{Choice, InputResult};
 
 /// Time after which a choice is sent again, and the interval from then on.
@@ -36,7 +38,9 @@ pub struct ForwardedChoice {
     pub(super) prompt: u64,
     /// Number of the battle's last input when the choice arrived.
     pub(super) after: u32,
+    /// The log time of its arrival, less the lag of the player's stopwatch if there is no reading.
     pub(super) received: LogTime,
+    pub(super) reading: AddedReading,
     /// The time at which it reached this node.
     #[serde(skip, default = "Instant::now")]
     pub(super) arrived: Instant,
@@ -62,9 +66,12 @@ impl ForwardedChoice {
         room: RoomId,
         choice: &Choice,
         (session, key): (SessionKey, Option<ScopedKey>),
+        wait: Option<&Wait>,
     ) -> Self {
         let after =
             cluster.read(|machine, _| machine.room(room).map_or(0, |it| it.last_number())).value;
+        let reading = wait.and_then(Wait::reading);
+        let lag_ms = wait.filter(|_| reading.is_none()).map_or(0, |it| it.lag_ms);
         Self {
             id: cluster.unique_id(),
             session,
@@ -73,7 +80,8 @@ impl ForwardedChoice {
             text: choice.selection.to_log().into(),
             prompt: choice.prompt.unwrap_or_else(|| after.into()),
             after,
-            received: cluster.log_time(),
+            received: LogTime(cluster.log_time().0.saturating_sub(lag_ms)),
+            reading: Added(reading),
             arrived: Instant::now(),
         }
     }
@@ -137,11 +145,10 @@ impl Exchange {
     pub(in crate::host) async fn forward(
         &self,
         room: RoomId,
-        mut choice: ForwardedChoice,
+        choice: ForwardedChoice,
         deadline: Instant,
         on_verdict: OnVerdict,
     ) {
-        choice.received.0 = choice.received.0.saturating_sub(self.prompts.of(room, choice.seat));
         let ((waiter, mut answer), began) = (oneshot::channel(), Instant::now());
         self.choices.0.lock().insert(choice.id, PendingChoice { on_verdict, waiter });
         let (message, mut interval) = (Message::Choice(choice.clone()), FIRST_RESEND);

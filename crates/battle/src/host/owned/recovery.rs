@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serverv2_machine::limits::OUTAGE_MAX_MS;
 use serverv2_machine::{FailBattle, Input, LogTime, NodeId, RoomId, SuspendBattle};
 use serverv2_raft::log_limited;
 use tokio::sync::oneshot;
@@ -37,10 +38,6 @@ const ENDED_FAILURES_MAX: u32 = 4;
 
 /// Number of failures at one step after which a difference from its fingerprint counts as final.
 const DIFFERENCES_MAX: u32 = 3;
-
-/// Time after which a live battle ends if no owner could take its next step, in milliseconds. Its players could otherwise
-/// play nothing else.
-const STALL_MAX_MS: u64 = 300_000;
 
 /// Longest wait for a busy owner to run a forfeit. Unlike a step, that is committed before it has a transcript.
 const FORFEIT_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -84,8 +81,6 @@ impl Worker {
     /// Opens a room or handles its setback in the background, and then continues its work.
     pub(in crate::host) fn recover_in_background(&mut self, id: RoomId, work: RoomWork) {
         let mut room = self.rooms.remove(&id);
-        // The replica may skip inputs, and the clocks are stopped if this takes long.
-        self.exchange.prompts.remove(id);
         let setback =
             room.as_mut().and_then(|it| it.owned.setback.take()).unwrap_or(Setback::NoRules);
         let history = || work.history().last().map_or(0, |it| it.number);
@@ -125,7 +120,8 @@ impl Worker {
     }
 }
 
-/// Stops a battle's clocks if its recovery takes long: for all on the owner, and elsewhere while a local player waits.
+/// Stops a battle's clocks if its recovery takes long: for all on the owner, and at feature level 14 also elsewhere
+/// while a local player waits.
 async fn stop_clocks(exchange: Arc<Exchange>, room: RoomId, mut finished: oneshot::Receiver<()>) {
     let cluster = &exchange.cluster;
     while timeout(PAUSE_AFTER, &mut finished).await.is_err() {
@@ -257,7 +253,7 @@ impl Recovery {
             && self.exchange.while_owned_by((room, standing.owner), sleep(delay)).await.is_none();
         if standing.owner == cluster.node() && standing.is_live && !has_moved {
             let stalled_ms = standing.stalled_since.map_or(0, |at| cluster.log_time().ms_since(at));
-            let command = if stalled_ms >= STALL_MAX_MS && delay == BACKOFF_MAX {
+            let command = if stalled_ms >= OUTAGE_MAX_MS && delay == BACKOFF_MAX {
                 count(&self.errors.given_up);
                 let why =
                     format!("no node could run the next step for {} s: {why}", stalled_ms / 1000);

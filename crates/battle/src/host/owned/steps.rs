@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::limits::OUTAGE_CREDIT_MAX_MS;
 use serverv2_machine::{
-    CommitStep, Input, Machine, Reply, RoomId, Seat, SuspendBattle, TickBattle, WallTime,
+    Added, AddedReading, CommitStep, Input, Machine, Reading, Reply, RoomId, TickBattle, WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
+use serverv2_rules::form::is_optional;
 use tracing::debug;
 
 use super::exchange::{Exchange, Message};
@@ -85,43 +85,6 @@ impl Worker {
         self.rooms.insert(id, room);
     }
 
-    /// Has the owner run the step that is due. If a player's time has run out, their node has to answer first, so that no
-    /// choice of theirs is under way. If it does not, they could not play, and get the time back.
-    pub(in crate::host) fn handle_deadline(&self, id: RoomId) {
-        let Some(HostedRoom { replica, .. }) = self.rooms.get(&id) else { return };
-        let is_late = |seat: &&Seat| {
-            replica.battle().deadline(**seat).is_some_and(|at| at <= self.cluster.log_time())
-        };
-        let late: Vec<Seat> = replica.progress().pending.iter().filter(is_late).copied().collect();
-        let nodes = self.cluster.read(|machine, _| {
-            let node_of =
-                |seat: &Seat| Some(machine.session(machine.room(id)?.seat(*seat).session)?.node);
-            late.iter().filter_map(node_of).collect::<Vec<_>>()
-        });
-        let (exchange, mailbox, after) =
-            (self.exchange.clone(), self.mailbox.clone(), replica.last_input());
-        self.runtime.spawn(async move {
-            let last =
-                || exchange.cluster.read(|machine, _| Some(machine.room(id)?.last_number())).value;
-            match exchange.reaches(&nodes.value, id, after).await {
-                _ if last() != Some(after) => {}
-                true => _ = mailbox.write(id, |work| work.due_after = Some(after)),
-                false => {
-                    propose(
-                        exchange.cluster.clone(),
-                        SuspendBattle {
-                            room: id,
-                            credit_ms: OUTAGE_CREDIT_MAX_MS,
-                            has_failed: false,
-                        }
-                        .into(),
-                    )
-                    .await;
-                }
-            }
-        });
-    }
-
     /// Whether a step would start from the battle's committed state.
     fn can_step(&self, room: &mut HostedRoom) -> bool {
         room.assess(self.cluster.node());
@@ -135,7 +98,7 @@ impl Worker {
     }
 
     fn run_choice(&self, room: &mut HostedRoom, choice: ForwardedChoice) {
-        let (id, ForwardedChoice { seat, received, .. }) = (room.replica.room(), &choice);
+        let (id, ForwardedChoice { seat, received, reading, .. }) = (room.replica.room(), &choice);
         let answer =
             |verdict| self.exchange.send(choice.id.node, id, &Message::Verdict(choice.id, verdict));
         let refused = || {
@@ -156,10 +119,14 @@ impl Worker {
         };
         let refusal = match room.replica.resolve(sent) {
             Ok(Input::Select(seat, text)) => {
-                let prepared = self.prepare(room, Intent::Choice(seat, text, *received));
+                // An optional choice leaves the clock running, and must not win its player the time of its commit.
+                let (received, has_turn) =
+                    (reading.is_none().then_some(*received), !is_optional(&text));
+                let reading = Added(reading.filter(|_| has_turn));
+                let prepared = self.prepare(room, Intent::Choice(seat, text, received));
                 self.mailbox.meter.count_choice(choice.arrived.elapsed());
                 match prepared {
-                    Ok(step) => return self.propose_step(room, step, Some(choice)),
+                    Ok(step) => return self.propose_step(room, (step, reading), Some(choice)),
                     Err(NoStep::Refused(reason)) => InputResult::Refused(reason.into()),
                     Err(NoStep::NotDue | NoStep::Trouble) => {
                         InputResult::Choice(ChoiceResult::NotLegal)
@@ -179,7 +146,7 @@ impl Worker {
             && let Ok(failure) =
                 self.prepare(room, Intent::Refused(*seat, choice.text.clone(), reason))
         {
-            self.propose_step(room, failure, None);
+            self.propose_step(room, (failure, Added(None)), None);
         }
     }
 
@@ -190,10 +157,14 @@ impl Worker {
             room.proposed = None;
             return;
         }
+        let has_witnesses = self.cluster.read(|machine, _| machine.has_witnesses()).value;
+        let reading =
+            Added((has_witnesses && !room.replica.owes_step()).then_some(Reading::Exhausted));
         match self.prepare(room, Intent::Due) {
-            Ok(step) => self.propose_step(room, step, None),
+            Ok(step) => self.propose_step(room, (step, reading), None),
             Err(NoStep::NotDue) => self.propose(
-                TickBattle { room: room.replica.room(), after: room.replica.last_input() }.into(),
+                TickBattle { room: room.replica.room(), after: room.replica.last_input(), reading }
+                    .into(),
             ),
             Err(_) => room.assess(self.cluster.node()),
         }
@@ -212,7 +183,7 @@ impl Worker {
     fn propose_step(
         &self,
         room: &mut HostedRoom,
-        prepared: PreparedStep,
+        (prepared, reading): (PreparedStep, AddedReading),
         choice: Option<ForwardedChoice>,
     ) {
         let PreparedStep { input, mut step, transcript } = prepared;
@@ -220,8 +191,14 @@ impl Worker {
         self.exchange.publish(id, (key, &transcript), &mut room.owned.player_nodes);
         step.origin = choice.as_ref().map(|it| it.id);
         let session = choice.as_ref().map(|it| it.session.clone());
-        let command =
-            CommitStep { session, room: id, after: room.replica.last_input(), input, step };
+        let command = CommitStep {
+            session,
+            room: id,
+            after: room.replica.last_input(),
+            input,
+            step,
+            reading,
+        };
         let committing = commit(
             self.exchange.clone(),
             self.mailbox.clone(),

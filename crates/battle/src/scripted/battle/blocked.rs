@@ -56,7 +56,7 @@ impl ScriptedBattle {
         &mut self,
         call: CallContext,
     ) -> Option<Result<PreparedStep, NoStep>> {
-        let clocks = self.clocks.at(call.now);
+        let clocks = self.clocks.at_deadline(call.now);
         let is_late = |seat: Seat| clocks.is_turn_over(seat) || clocks.loser() == Some(seat);
         let suspects: Vec<Seat> = self
             .pending()

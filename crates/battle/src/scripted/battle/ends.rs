@@ -120,7 +120,8 @@ impl ScriptedBattle {
         self.status = Lifecycle::Ended;
         self.clocks.stop();
         self.note_sides(end);
-        let standings = Ranking::declared(&self.players, end).standings(&self.departures.leavers);
+        let standings = Ranking::declared(&self.players, end)
+            .standings(&self.departures.leavers, &self.departures.tied);
         self.outcome = Some(match end.undecided {
             true => Outcome::new(self.players.count(), None, EndReason::Undecided),
             false => Outcome::with_standings(&standings, parse_end_reason(&end.reason)),
@@ -141,6 +142,26 @@ impl ScriptedBattle {
             true => {}
             false if self.goes_on_without(seat) => self.remove_player(seat, reasons.1, call, sink),
             false => self.end_without(seat, reasons, call, sink),
+        }
+    }
+
+    /// Takes several players out of the battle, with one place for all. If nobody remains to win, it is aborted.
+    pub(super) fn forfeit_together(
+        &mut self,
+        seats: &[Seat],
+        reasons: (EndReason, &'static str),
+        call: CallContext,
+        sink: &mut dyn Sink,
+    ) {
+        if !self.has_contender_without(seats) || self.is_unplayed(|_| true) {
+            self.verification.is_forfeited = true;
+            return self.stop(Lifecycle::Aborted);
+        }
+        let goes_on = self.goes_on_without_all(seats);
+        self.place_last_together(seats);
+        seats.iter().for_each(|seat| self.remove_player(*seat, reasons.1, call, sink));
+        if let Some(&last) = seats.last().filter(|_| !goes_on) {
+            self.end_without(last, reasons, call, sink);
         }
     }
 

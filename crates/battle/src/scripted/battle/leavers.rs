@@ -17,6 +17,9 @@ use crate::engine::{CallContext, Sink};
 pub(super) struct Departures {
     /// Those who have left without being eliminated, in order.
     pub(super) leavers: Vec<Seat>,
+    /// Those of them who share their place with the one before.
+    #[serde(default)]
+    pub(super) tied: Vec<Seat>,
     /// Those whom the rules have eliminated.
     pub(super) out: Vec<Seat>,
     /// The reason of the last one who has left.
@@ -60,6 +63,25 @@ impl ScriptedBattle {
             || self.is_last_standing(seat)
             || !self.is_unplayed(|_| true)
                 && self.are_enough(self.remaining().filter(|it| *it != seat))
+    }
+
+    /// Whether a player who can still win remains if these leave now.
+    pub(super) fn has_contender_without(&self, seats: &[Seat]) -> bool {
+        self.contenders().any(|it| !seats.contains(&it))
+    }
+
+    /// Whether the battle goes on if all of these players leave now.
+    pub(super) fn goes_on_without_all(&self, seats: &[Seat]) -> bool {
+        self.has_contender_without(seats)
+            && !self.is_unplayed(|_| true)
+            && self.are_enough(self.remaining().filter(|it| !seats.contains(it)))
+    }
+
+    /// Gives players one shared place, the last free one.
+    pub(super) fn place_last_together(&mut self, seats: &[Seat]) {
+        let seats: Vec<_> = self.contenders().filter(|it| seats.contains(it)).collect();
+        self.departures.tied.extend(seats.iter().skip(1));
+        self.departures.leavers.extend(seats);
     }
 
     /// Whether all of this player's opponents are eliminated or have left. Leaving then costs nothing: the server plays the
@@ -143,7 +165,10 @@ impl ScriptedBattle {
             ranks: self.players.map_seats(|seat| usize::from(!remains(&seat))),
             winners: Some(self.players.seats().filter(|it| has_opponents && remains(it)).collect()),
         };
-        Outcome::with_standings(&ranking.standings(&self.departures.leavers), reason)
+        Outcome::with_standings(
+            &ranking.standings(&self.departures.leavers, &self.departures.tied),
+            reason,
+        )
     }
 
     /// Ends a battle that cannot go on without those who have left, with the reason of the last one.

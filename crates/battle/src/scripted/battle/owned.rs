@@ -205,7 +205,16 @@ impl ScriptedBattle {
             && match input.input {
                 Input::Leave(_, LeaveReason::Erased) => true,
                 Input::Leave(seat, _) | Input::Surrender(seat) => ends_it(seat),
-                Input::Tick => self.loser(&self.clocks.at(input.at)).is_some_and(ends_it),
+                Input::Tick => {
+                    let clocks = match *input.reading {
+                        Some(_) => self.clocks.at_deadline(input.at),
+                        None => self.clocks.at(input.at),
+                    };
+                    match clocks.tied_losers() {
+                        Some(losers) => !self.goes_on_without_all(&losers),
+                        None => self.loser(&clocks).is_some_and(ends_it),
+                    }
+                }
                 _ => false,
             }
     }

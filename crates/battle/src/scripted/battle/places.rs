@@ -23,11 +23,11 @@ impl Ranking {
         }
     }
 
-    /// Returns the standings. Those who have left lose, and the first of them is last. If all winners have left, the
-    /// best of the others win.
-    pub(super) fn standings(&self, leavers: &[Seat]) -> Seats<Standing> {
+    /// Returns the standings. Those who have left lose, and the first of them is last. One who is `tied` shares the
+    /// place of the leaver before them. If all winners have left, the best of the others win.
+    pub(super) fn standings(&self, leavers: &[Seat], tied: &[Seat]) -> Seats<Standing> {
         let key = |seat: Seat| match leavers.iter().position(|it| *it == seat) {
-            Some(at) => (leavers.len() - at, 0),
+            Some(at) => (1 + leavers[at + 1..].iter().filter(|it| !tied.contains(it)).count(), 0),
             None => (0, self.ranks[seat]),
         };
         let winners = self.winners.as_ref();
@@ -77,8 +77,9 @@ mod tests {
             let declared = serde_json::from_value(result.clone()).unwrap();
             let leavers: Vec<_> = leavers.iter().map(|at: &usize| Seat::ALL[*at]).collect();
             let ranking = Ranking::declared(&Seats::new(vec![(); seats]).unwrap(), &declared);
-            let texts =
-                ranking.standings(&leavers).map(|it| format!("{} {}", it.place, it.score.name()));
+            let texts = ranking
+                .standings(&leavers, &[])
+                .map(|it| format!("{} {}", it.place, it.score.name()));
             assert_eq!(texts.as_slice().join(", "), expected, "{result} {leavers:?}");
         }
     }

@@ -68,14 +68,14 @@ impl ScriptedBattle {
 
     pub(super) fn prepare_choice(
         &mut self,
-        (seat, choice, received): (Seat, &str, LogTime),
+        (seat, choice, received): (Seat, &str, Option<LogTime>),
         call: CallContext,
         viewers: &[RulesViewer],
     ) -> Result<PreparedStep, NoStep> {
         let (command, forms) = self.command_for_choice(seat, choice).map_err(NoStep::Refused)?;
         let (before, mut header) =
             (self.battle_handle.get_mut().cpu(), self.next_header(&command, call));
-        header.received = Some(received);
+        header.received = received;
         let run = self.run_step(&command, &header, forms.as_ref(), viewers);
         let is_refused = match &run {
             Ok(_) | Err(NoResult::Failed(RulesError::Thrown { .. })) => false,
@@ -124,7 +124,7 @@ impl ScriptedBattle {
         } else if let Some(&(seat, reason)) = self.departures.due.front() {
             (Input::Tick, RulesCommand::Leave { seat: seat.index(), reason })
         } else {
-            let clocks = self.clocks.at(call.now);
+            let clocks = self.clocks.at_deadline(call.now);
             let seat = self.players.seats().find(|seat| self.has_timed_out(*seat, &clocks));
             let seat = seat.filter(|_| self.loser(&clocks).is_none()).ok_or(NoStep::NotDue)?;
             (Input::Tick, RulesCommand::Timeout { seat: seat.index() })

@@ -49,7 +49,7 @@ pub(super) struct StepHeader {
     seat: Option<Seat>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_leave: bool,
-    /// The time at which the player's node received their choice.
+    /// The time at which the player's node received their choice, if the step has no reading.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) received: Option<LogTime>,
     /// Set if the rules have failed.

@@ -68,7 +68,7 @@ impl Pair {
         Intent::Choice(
             self.owner.replica.progress().pending[0],
             json!(word).to_string().into(),
-            LogTime(self.owner.now),
+            Some(LogTime(self.owner.now)),
         )
     }
 

@@ -57,7 +57,8 @@ impl TestBattle {
     }
 
     fn prepare_choice(&mut self, seat: Seat, choice: &Value) -> Result<PreparedStep, String> {
-        match self.prepare(Intent::Choice(seat, choice.to_string().into(), LogTime(self.now))) {
+        match self.prepare(Intent::Choice(seat, choice.to_string().into(), Some(LogTime(self.now))))
+        {
             Err(NoStep::Refused(reason)) => Err(reason),
             prepared => Ok(prepared.unwrap()),
         }
