@@ -216,6 +216,11 @@ impl Cluster {
         self.0.relay.route(RelayMessage { from: self.node().0, to: to.0, body });
     }
 
+    /// Returns the active feature level, without reading the state.
+    pub fn level(&self) -> u32 {
+        self.0.shared_state.roster().nodes.level()
+    }
+
     /// Returns the other live nodes.
     pub fn other_live_nodes(&self) -> Vec<NodeId> {
         let roster = self.0.shared_state.roster();

@@ -91,17 +91,13 @@ pub(in crate::host) struct Description {
 /// A message has the fields of the cluster's feature level. One that crosses a raise may be lost.
 fn encode(cluster: &Cluster, value: &impl Serialize) -> Arc<[u8]> {
     let encode = || bincode::serde::encode_to_vec(value, bincode::config::standard());
-    with_fields_of(level(cluster), encode).unwrap_or_default().into()
-}
-
-fn level(cluster: &Cluster) -> u32 {
-    cluster.read(|machine, _| machine.level()).value
+    with_fields_of(cluster.level(), encode).unwrap_or_default().into()
 }
 
 fn decode<T: DeserializeOwned>(cluster: &Cluster, bytes: &[u8]) -> Option<T> {
     let config = bincode::config::standard().with_limit::<{ 4 * RELAY_BYTES_MAX }>();
     let decoded =
-        with_fields_of(level(cluster), || bincode::serde::decode_from_slice(bytes, config));
+        with_fields_of(cluster.level(), || bincode::serde::decode_from_slice(bytes, config));
     decoded
         .inspect_err(|error| debug!(%error, "cannot decode a relayed message"))
         .ok()
