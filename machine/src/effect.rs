@@ -48,7 +48,7 @@ pub enum Effect {
         /// The ticket's session.
         session: SessionKey,
     },
-    /// A held ticket was revalidated against the active pack, or a rule for starts has removed a ticket.
+    /// A held ticket was revalidated against the active pack.
     TicketRechecked {
         /// The ticket's session.
         session: SessionKey,

@@ -104,7 +104,7 @@ async fn block_command_prevents_match_and_queue_explains_it() {
     for part in [
         "The player has waited",
         "One other player is in this queue",
-        "all other tickets are blocked",
+        "nobody who is waiting may be paired with the player",
     ] {
         assert!(reported.contains(part), "{part}: {reported}");
     }

@@ -111,8 +111,7 @@ enum Reason {
     OffersRematch,
     /// No other player is waiting.
     Alone,
-    /// All other tickets belong to blocked players, to players who have blocked this one, or to the player's own
-    /// sessions.
+    /// All other tickets are the player's own, or a rule for starts, such as a block, keeps their players apart.
     NobodyAllowed,
     /// The only eligible opponent is the previous one, and other players are waiting.
     FoughtJustNow,
@@ -242,7 +241,7 @@ fn english(why: Option<WaitReason>, now: LogTime) -> String {
         WaitReason::OffersRematch => "the offer of a rematch has not been accepted yet".into(),
         WaitReason::Alone => "no other player is waiting".into(),
         WaitReason::NoEligibleOpponent => {
-            "all other tickets are blocked or the player's own".into()
+            "nobody who is waiting may be paired with the player".into()
         }
         WaitReason::RematchDelayed { until } => {
             format!("the only opponent is the previous one; rematch in {} s", seconds(until, now))
@@ -271,7 +270,7 @@ fn chinese(why: Option<WaitReason>, now: LogTime) -> String {
         WaitReason::TooManyBattles => "当前对战数量已达上限，请稍候".into(),
         WaitReason::OffersRematch => "正在等待对手接受再战".into(),
         WaitReason::Alone => "暂时没有其他玩家在等待".into(),
-        WaitReason::NoEligibleOpponent => "其他等待中的玩家已被屏蔽，或为同一玩家".into(),
+        WaitReason::NoEligibleOpponent => "等待中的玩家均无法与您匹配".into(),
         WaitReason::RematchDelayed { until } => {
             format!("唯一的对手刚刚与您交战过，{}秒后可再次匹配", seconds(until, now))
         }

@@ -81,7 +81,10 @@ impl CommandHandler for StartBattle {
             let is_retry = earlier.request == self.assignment.request;
             return is_retry.then_some(Started { room, is_new: false }).ok_or(Rejection::KeyReused);
         }
-        self.check(machine, ctx)?;
+        let known = self.seats.each_ref().map(|it| (it.player, it.known.as_ref()));
+        let start = Start::new(machine, Origin::Backend, &self.queue, known.as_slice());
+        self.check(machine, ctx, start)?;
+        start.import_ratings(ctx.records);
         let seats = self.seats.each_ref().map(|seat| self.prepare(machine, ctx, seat));
         let sessions = seats.each_ref().map(|seat| seat.session.clone());
         // The battle's first event repeats the reference.
@@ -112,7 +115,12 @@ impl CommandHandler for StartBattle {
 }
 
 impl StartBattle {
-    fn check(&self, machine: &Machine, ctx: &ApplyContext<'_>) -> Result<(), Rejection> {
+    fn check(
+        &self,
+        machine: &Machine,
+        ctx: &ApplyContext<'_>,
+        start: Start<'_>,
+    ) -> Result<(), Rejection> {
         let reference = self.assignment.reference.as_deref().unwrap_or_default();
         let is_twice = |(at, seat): (_, &AssignedSeat)| {
             self.seats.others(at).any(|other| self.seats[other].player == seat.player)
@@ -130,27 +138,20 @@ impl StartBattle {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
         let players = self.seats.each_ref().map(|it| SessionKey::away(it.player));
-        let start = Start { origin: Origin::Backend, rule_set: &self.queue };
         machine.admit(ctx, start, self.clocks, players.as_slice())
     }
 
-    /// Stores what the battle needs from the external database, and chooses the session that takes the seat.
+    /// Stores the player's name from the external database, and chooses the session that takes the seat.
     fn prepare(
         &self,
         machine: &Machine,
         ctx: &mut ApplyContext<'_>,
         seat: &AssignedSeat,
     ) -> PlannedSeat {
-        let AssignedSeat { player, name, team, known } = seat;
+        let AssignedSeat { player, name, team, .. } = seat;
         if machine.uses_external_database() {
             let name = truncated(name, 4 * NAME_CHARS_MAX);
             CorrespondenceWriter(ctx.records).set_away_name(*player, &name);
-            crate::queues::commands::import_rating(
-                ctx.records,
-                *player,
-                &self.queue,
-                known.as_ref(),
-            );
         }
         let sessions = machine.sessions_of(*player).filter(|_| !self.clocks.is_correspondence());
         let newest =

@@ -65,7 +65,13 @@ impl CommandHandler for PostTicket {
         if let Some(ticket) = self.existing_ticket(machine) {
             return Ok(Posted { ticket, is_invitation: false, room: None });
         }
-        self.check(machine, ctx)?;
+        let known = [(session.player, known.as_ref())];
+        let origin = match self.opponent {
+            WantedOpponent::Anyone if self.terms.seats.max() != 1 => Origin::Queue,
+            _ => Origin::Invitation,
+        };
+        let start = Start::new(machine, origin, queue, &known);
+        self.check(machine, ctx, start)?;
         let rematch = self.request.rematch(machine, ctx)?;
         let (player, ticket) = (session.player, NanoId::from_entropy(&ctx.derive_bytes(b"ticket")));
         if let Some(name) = machine.sessions.get(session).and_then(|it| it.name.as_ref()) {
@@ -89,10 +95,8 @@ impl CommandHandler for PostTicket {
         };
         machine.queue.put(&key, posted);
         machine.queue.checks.put(&key, position, choice.clone(), false);
-        let known = known.as_ref().filter(|_| machine.uses_external_database());
-        crate::queues::commands::import_rating(ctx.records, player, queue, known);
-        let rating = machine.rating_in(ctx.records, player, queue);
-        machine.enqueue(&key, queue.clone(), rating);
+        machine.enqueue(&key, queue.clone(), start.rating(ctx.records, player));
+        start.import_ratings(ctx.records);
         machine.suspend_ticket(at.plus_ms(AWAY_TICKET_MS), &key);
         ctx.emit(Effect::TicketAdded { session: key.clone() });
         match &self.opponent {
@@ -147,7 +151,12 @@ impl PostTicket {
         tickets.filter(is_wanted).find_map(|(key, _)| key.ticket_id())
     }
 
-    fn check(&self, machine: &Machine, ctx: &ApplyContext<'_>) -> Result<(), Rejection> {
+    fn check(
+        &self,
+        machine: &Machine,
+        ctx: &ApplyContext<'_>,
+        start: Start<'_>,
+    ) -> Result<(), Rejection> {
         let JoinChecked { join, queue, .. } = &self.request;
         machine.check_authenticated(&join.session)?;
         if machine.playable_pack(ctx.records) != Some(&self.request.pack) {
@@ -166,15 +175,12 @@ impl PostTicket {
         let has_room =
             || (machine.queue.len() < AWAY_TICKETS_MAX).then_some(()).ok_or(Rejection::QueueFull);
         let player = join.session.player;
-        let start = Start { origin: Origin::Invitation, rule_set: queue };
         let admit = || machine.admit(ctx, start, join.clocks, &[SessionKey::away(player)]);
         let WantedOpponent::Inviter(inviter) = &self.opponent else {
             if self.terms.seats.max() == 1 {
                 admit()?;
-            } else if self.opponent == WantedOpponent::Invited {
-                machine.admit_ticket(ctx, start, player, &[])?;
             } else if self.request.rematch_of.is_none() {
-                machine.admit_ticket(ctx, Start { origin: Origin::Queue, ..start }, player, &[])?;
+                machine.admit_ticket(ctx, start, player)?;
             }
             return has_room();
         };

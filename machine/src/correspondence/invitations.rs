@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::battles::input::PackRef;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
-use crate::starts::rules::Origin;
+use crate::starts::rules::{Origin, Start};
 use crate::starts::seating::Terms;
 use crate::state::{ApplyContext, Machine};
 
@@ -40,16 +40,18 @@ impl Machine {
         }
     }
 
-    /// Removes a player's acceptances of the invitations in which a block now keeps them from another player.
+    /// Removes a player's acceptances of the invitations in which a rule now keeps them from an earlier player.
     pub(crate) fn withdraw_acceptances(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) {
-        let is_kept_out = |host: &SessionKey| {
+        let is_refused = |host: &SessionKey| {
             let guests = self.queue.get(host).into_iter().flat_map(|it| &it.invitation.guests);
-            let mut earlier = [host].into_iter().chain(guests).take_while(|it| it.player != player);
-            earlier.any(|it| self.is_kept_out(ctx.records, Origin::Invitation, player, it.player))
+            let earlier = [host].into_iter().chain(guests).take_while(|it| it.player != player);
+            self.queue.by_rule_set.get(host).is_some_and(|entry| {
+                let start = Start::new(self, Origin::Invitation, &entry.config, &[]);
+                self.check_against(ctx.records, start, player, earlier).is_err()
+            })
         };
         let tickets = self.queue.of_player(player);
-        let refused =
-            tickets.filter(|(_, it)| it.invitation.host.as_ref().is_some_and(is_kept_out));
+        let refused = tickets.filter(|(_, it)| it.invitation.host.as_ref().is_some_and(is_refused));
         for session in refused.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.drop_ticket(ctx, &session);
         }

@@ -18,7 +18,6 @@ use crate::records::Records;
 use crate::rejection::Rejection;
 use crate::seats::Seat;
 use crate::sessions::Session;
-use crate::starts::rules::Origin;
 use crate::state::{ApplyContext, Machine};
 
 impl Machine {
@@ -130,8 +129,7 @@ impl Machine {
         room: &PrivateRoom,
         from: &SessionKey,
     ) -> bool {
-        room.member(from).is_none()
-            && self.is_kept_out(records, Origin::PrivateRoom, from.player, room.host)
+        room.member(from).is_none() && self.is_kept_out(records, from.player, room.host)
     }
 
     /// Updates a member's connection state and notifies the other members.

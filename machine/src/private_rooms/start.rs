@@ -210,7 +210,12 @@ impl StartPrivateRoom {
         rule_set.seating.sides.clone_from(&self.terms.sides);
         let (origin, clocks) = (Origin::PrivateRoom, self.clocks);
         let sessions = seats.each_ref().map(|it| it.session.clone());
-        machine.admit(ctx, Start { origin, rule_set: &rule_set }, clocks, sessions.as_slice())?;
+        machine.admit(
+            ctx,
+            Start::new(machine, origin, &rule_set, &[]),
+            clocks,
+            sessions.as_slice(),
+        )?;
         let is_persistent = persistent::wait_ms(ctx.records, &room.code).is_some();
         let seats = match room.last_result.as_ref().filter(|_| is_persistent) {
             Some(last) if machine.level < TABLES_LEVEL => seats.rotated_after(&last.players),

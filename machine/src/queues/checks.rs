@@ -23,6 +23,7 @@ use crate::levels::{CHECKS_LEVEL, PRESENCE_LEVEL};
 use crate::limits::{REJECTION_BYTES_MAX, TEAM_BYTES_MAX};
 use crate::ratings::Rating;
 use crate::rejection::Rejection;
+use crate::starts::rules::{Origin, Start};
 use crate::state::{ApplyContext, Machine};
 
 /// Validation state of tickets, with at most one entry of each kind per ticket. Serialized separately because older
@@ -178,10 +179,10 @@ impl CommandHandler for RecheckTicket {
                 let choice = machine.rule_set_choice(session);
                 machine.queue.checks.put(session, *position, choice, false);
                 machine.queue.replace_team(session, Arc::clone(team), *clocks);
-                let known = known.as_ref().filter(|_| machine.uses_external_database());
-                super::commands::import_rating(ctx.records, session.player, queue, known);
-                let rating = machine.rating_in(ctx.records, session.player, queue);
-                machine.enqueue(session, queue.clone(), rating);
+                let known = [(session.player, known.as_ref())];
+                let start = Start::new(machine, Origin::Queue, queue, &known);
+                machine.enqueue(session, queue.clone(), start.rating(ctx.records, session.player));
+                start.import_ratings(ctx.records);
             }
             Err(_) => machine.lose_ticket(ctx, session),
         }

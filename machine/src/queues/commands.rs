@@ -12,12 +12,11 @@ use crate::battles::input::{Clocks, PackRef};
 use crate::codec::Added;
 use crate::commands::CommandHandler;
 use crate::effect::Effect;
-use crate::ids::{PlayerId, RoomId, SessionKey, SocketId};
+use crate::ids::{RoomId, SessionKey, SocketId};
 use crate::levels::{CHECKS_LEVEL, PRESENCE_LEVEL, REMATCH_LEVEL};
 use crate::limits::{TEAM_BYTES_MAX, TICKETS_MAX};
 use crate::private_rooms::PrivateRoomRejection;
-use crate::ratings::{self, Rating};
-use crate::records::Records;
+use crate::ratings::Rating;
 use crate::rejection::Rejection;
 use crate::rematches::Rematch;
 use crate::starts::rules::{Origin, Start};
@@ -52,8 +51,9 @@ impl JoinChecked {
         ctx: &ApplyContext<'_>,
     ) -> Result<Option<Rematch>, Rejection> {
         let Some(of) = *self.rematch_of else { return Ok(None) };
-        let start = Start { origin: Origin::Rematch, rule_set: &self.queue };
         let author = self.join.session.player;
+        let known = [(author, self.known.as_ref())];
+        let start = Start::new(machine, Origin::Rematch, &self.queue, &known);
         let fits = |it: &Rematch| {
             let players = it.players.each_ref().map(|it| SessionKey::away(*it));
             it.rule_set == self.queue.rule_set
@@ -139,9 +139,10 @@ impl JoinQueue {
         if self.clocks.is_correspondence() {
             return Err(Rejection::InputInvalid);
         }
+        let known = [(self.session.player, known)];
+        let start = Start::new(machine, Origin::Queue, queue, &known);
         if rematch.is_none() {
-            let start = Start { origin: Origin::Queue, rule_set: queue };
-            machine.admit_ticket(ctx, start, self.session.player, &[])?;
+            machine.admit_ticket(ctx, start, self.session.player)?;
         }
         let before = machine.take_ticket(&self.session);
         if before.is_none() && machine.queue.len() >= TICKETS_MAX {
@@ -164,14 +165,13 @@ impl JoinQueue {
             Ticket { position, at, wall, team, clocks, key, suspended, rematch, invitation };
         machine.queue.put(&self.session, ticket);
         machine.departures.remove(&self.session);
-        let known = known.filter(|_| machine.uses_external_database());
-        import_rating(ctx.records, self.session.player, queue, known);
         if machine.has_rule_set_queues() {
-            let rating = machine.rating_in(ctx.records, self.session.player, queue);
+            let rating = start.rating(ctx.records, self.session.player);
             machine.enqueue(&self.session, queue.clone(), rating);
         } else {
             machine.refresh_ticket(&self.session);
         }
+        start.import_ratings(ctx.records);
         ctx.emit(Effect::TicketAdded { session: self.session.clone() });
         Ok(Queued { again })
     }
@@ -204,17 +204,5 @@ impl CommandHandler for LeaveQueue {
 impl fmt::Display for LeaveQueue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "leave-queue {}", self.session)
-    }
-}
-
-/// Imports a player's rating for a queue's rule set from the external database.
-pub(crate) fn import_rating(
-    records: &mut dyn Records,
-    player: PlayerId,
-    queue: &QueueConfig,
-    known: Option<&Rating>,
-) {
-    if let Some(known) = known {
-        ratings::RatingsWriter(records).import(player, &queue.rule_set, known);
     }
 }

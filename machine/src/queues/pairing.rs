@@ -17,7 +17,6 @@ use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::levels::QUEUES_LEVEL;
 use crate::limits::{REMATCH_MS, SEATS_MAX};
 use crate::nodes::capacity::StartKind;
-use crate::ratings::{RATING_START, RatingsView};
 use crate::records::Records;
 use crate::seats::Seats;
 use crate::starts::rules::{Origin, Start};
@@ -186,8 +185,8 @@ impl Machine {
         let tickets = self.positions_of(player);
         for (session, position) in &tickets {
             let Some(entry) = self.queue.by_rule_set.get(session) else { continue };
-            let (config, rating) =
-                (entry.config.clone(), self.rating_in(records, player, &entry.config));
+            let config = entry.config.clone();
+            let rating = Start::new(self, Origin::Queue, &config, &[]).rating(records, player);
             self.exclude_from_pairing(session, *position);
             self.queue.by_rule_set.put(session, config, rating);
         }
@@ -250,7 +249,7 @@ impl Machine {
         }
     }
 
-    /// Removes these tickets, and returns the plan of their battle, unless a rule for starts refuses one of them.
+    /// Removes these tickets, and returns the plan of their battle.
     pub(crate) fn take_tickets(
         &mut self,
         ctx: &mut ApplyContext<'_>,
@@ -260,9 +259,6 @@ impl Machine {
     ) -> Option<BattlePlan> {
         let entry = self.queue.by_rule_set.get(sessions.first()?);
         let rule_set = entry.map_or_else(QueueConfig::casual, |entry| entry.config.clone());
-        if !self.readmit_tickets(ctx, Start { origin, rule_set: &rule_set }, &sessions) {
-            return None;
-        }
         let take = |session: SessionKey| Some((self.take_ticket(&session)?, session));
         let tickets = Seats::new(sessions.into_iter().filter_map(take).collect())?;
         let away = || tickets.iter().filter(|(_, session)| session.is_away());
@@ -314,7 +310,7 @@ impl Machine {
         };
         let Some(pool) = self.queue.by_rule_set.candidates(&config.rule_set) else { return found };
         let range = config.seating.range;
-        let start = Start { origin: Origin::Queue, rule_set: config };
+        let start = Start::new(self, Origin::Queue, config, &[]);
         let blocker = Cell::new(None);
         while found.positions.len() < range.max() {
             let eligibility = |own: &Candidate, other: &Candidate| {
@@ -361,7 +357,7 @@ impl Machine {
         other: &Candidate,
     ) -> Eligibility {
         let (a, b) = (one.player, other.player);
-        let start = Start { origin: Origin::Queue, rule_set: config };
+        let start = Start::new(self, Origin::Queue, config, &[]);
         if self.check_pair(records, start, (a, b)).is_err() {
             return Eligibility::Never;
         }
@@ -374,17 +370,6 @@ impl Machine {
             Some(allowed_at) => Eligibility::From(allowed_at),
             None => Eligibility::Now,
         }
-    }
-
-    /// Returns a player's rating in this queue's rule set.
-    pub(crate) fn rating_in(
-        &self,
-        records: &dyn Records,
-        player: PlayerId,
-        config: &QueueConfig,
-    ) -> u32 {
-        let stored = RatingsView::new(records).rating(player, &config.rule_set);
-        stored.map_or(RATING_START, |rating| rating.value)
     }
 
     /// Returns whether per-rule-set queues are enabled.

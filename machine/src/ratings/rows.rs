@@ -95,7 +95,7 @@ impl Rating {
     }
 
     /// Clamps a rating from any source to the valid range.
-    fn bounded(&self) -> Self {
+    pub(crate) fn bounded(&self) -> Self {
         let value = self.value.clamp(calculation::RATING_MIN, calculation::RATING_MAX);
         let highest = self.highest.clamp(value, calculation::RATING_MAX);
         let spread = self.spread.map(calculation::bounded);

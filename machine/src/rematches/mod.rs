@@ -138,7 +138,7 @@ impl Machine {
         Some((session, self.queue.get(session)?.rematch.as_ref()?))
     }
 
-    /// Returns the rematch of this battle, if the player may offer or accept it.
+    /// Returns the rematch of this battle, if it has one for the player. The command that offers it checks the rules for starts.
     pub fn rematch(&self, records: &dyn Records, player: PlayerId, of: RoomId) -> Option<Rematch> {
         if self.level < REMATCH_LEVEL {
             return None;
@@ -158,11 +158,7 @@ impl Machine {
                 None => Some(rematch),
             }
         })?;
-        let is_allowed = |other: &PlayerId| {
-            !other.is_bot()
-                && !other.is_erased()
-                && !self.is_kept_out(records, Origin::Rematch, player, *other)
-        };
+        let is_allowed = |other: &PlayerId| !other.is_bot() && !other.is_erased();
         let has_played = rematch.players.iter().any(|it| *it == player);
         (has_played && rematch.players.iter().all(is_allowed)).then_some(rematch)
     }

@@ -6,7 +6,7 @@ use crate::backend::AssignmentsView;
 use crate::codec::Added;
 use crate::correspondence::CorrespondenceView;
 use crate::ids::{PlayerId, RoomId};
-use crate::levels::{DEFAULTS_LEVEL, QUEUES_LEVEL, TABLES_LEVEL, UNRATED_BOTS_LEVEL};
+use crate::levels::{QUEUES_LEVEL, TABLES_LEVEL, UNRATED_BOTS_LEVEL};
 use crate::queues::BattleMode;
 use crate::records::Records;
 use crate::seats::Seats;
@@ -41,11 +41,6 @@ impl BattleMode {
 }
 
 impl Machine {
-    /// Returns whether every ticket is checked by the rules for starts, when it is added and before its battle.
-    pub(crate) fn checks_tickets(&self) -> bool {
-        self.level >= DEFAULTS_LEVEL
-    }
-
     /// Returns the audience of a battle that has started below feature level 14, and so has not stored one.
     pub(crate) fn derived_audience(&self, records: &dyn Records, id: RoomId) -> Option<Audience> {
         let setup = self.rooms.get(id).map(|it| Arc::clone(&it.setup));

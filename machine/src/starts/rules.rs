@@ -8,7 +8,8 @@
 //! | when a backend or a private room starts a battle, unless that is peer-to-peer | the start is rejected |
 //! | when a player joins a queue, offers a rematch, or posts or accepts an invitation | the request is rejected |
 //! | when a queue searches for opponents (only pairs) | it takes others; `wait_status` says `NoEligibleOpponent` |
-//! | before the battle of tickets starts, because they may have waited | that ticket is removed, and the others wait on |
+//!
+//! A ticket that waits is not checked again. A command that makes a rule refuse it removes it, as bans and blocks do.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +17,6 @@ use super::blocks::BlocksView;
 use crate::backend::AssignmentsView;
 use crate::bans::BansView;
 use crate::battles::input::Clocks;
-use crate::effect::Effect;
 use crate::erasures::state::check_not_erased;
 use crate::ids::{PlayerId, SessionKey};
 use crate::levels::CORRESPONDENCE_LEVEL;
@@ -24,6 +24,7 @@ use crate::limits::ASSIGNMENTS_MAX;
 use crate::nodes::capacity::StartKind;
 use crate::private_rooms::PrivateRoomRejection;
 use crate::queues::QueueConfig;
+use crate::ratings::{RATING_START, Rating, RatingsView, RatingsWriter};
 use crate::records::Records;
 use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
@@ -136,7 +137,39 @@ impl Policy {
 #[derive(Clone, Copy)]
 pub(crate) struct Start<'a> {
     pub(crate) origin: Origin,
+    pub(crate) policy: Policy,
     pub(crate) rule_set: &'a QueueConfig,
+    /// The ratings from the external database that the request has brought. Rules read [`Start::rating`].
+    known: &'a [Known<'a>],
+}
+
+/// A player's rating in the external database.
+pub(crate) type Known<'a> = (PlayerId, Option<&'a Rating>);
+
+impl<'a> Start<'a> {
+    pub(crate) fn new(
+        machine: &Machine,
+        origin: Origin,
+        rule_set: &'a QueueConfig,
+        known: &'a [Known<'a>],
+    ) -> Self {
+        let known = if machine.uses_external_database() { known } else { &[] };
+        Self { origin, policy: Policy::of(origin, machine.level), rule_set, known }
+    }
+
+    /// Returns a player's rating in the rule set: the cluster's, or else the one that the request has brought.
+    pub(crate) fn rating(self, records: &dyn Records, player: PlayerId) -> u32 {
+        let stored = RatingsView::new(records).rating(player, &self.rule_set.rule_set);
+        let known = || self.known.iter().find(|it| it.0 == player)?.1.map(Rating::bounded);
+        stored.or_else(known).map_or(RATING_START, |it| it.value)
+    }
+
+    /// Stores the ratings that the request has brought, once nothing can reject it any more.
+    pub(crate) fn import_ratings(self, records: &mut dyn Records) {
+        for (player, rating) in self.known.iter().filter_map(|it| Some((it.0, it.1?))) {
+            RatingsWriter(records).import(player, &self.rule_set.rule_set, rating);
+        }
+    }
 }
 
 impl Machine {
@@ -147,7 +180,7 @@ impl Machine {
         start: Start<'_>,
         player: PlayerId,
     ) -> Result<(), Rejection> {
-        if Policy::of(start.origin, self.level).checks_accounts {
+        if start.policy.checks_accounts {
             self.check_account(ctx, start.origin, player)?;
         }
         Ok(())
@@ -162,8 +195,9 @@ impl Machine {
         (one, other): (PlayerId, PlayerId),
     ) -> Result<(), Rejection> {
         // A host's blocks apply only to joining their room.
-        let blocks = Policy::of(start.origin, self.level).blocks;
-        if blocks == Blocks::All && self.is_kept_out(records, start.origin, one, other) {
+        if start.policy.blocks == Blocks::All
+            && BlocksView::new(records).is_either_blocked(one, other)
+        {
             // A player is never told of a block.
             return Err(PrivateRoomRejection::Unknown.into());
         }
@@ -182,38 +216,16 @@ impl Machine {
         others.try_for_each(|it| self.check_pair(records, start, (player, it.player)))
     }
 
-    /// Checks that a player may have a ticket for a battle with these others.
+    /// Checks that a player may have a ticket, for which no opponent is known yet.
     pub(crate) fn admit_ticket(
         &self,
         ctx: &ApplyContext<'_>,
-        start: Start<'_>,
+        mut start: Start<'_>,
         player: PlayerId,
-        others: &[SessionKey],
     ) -> Result<(), Rejection> {
-        if !self.checks_tickets() {
-            return Ok(());
-        }
-        self.check_player(ctx, start, player)?;
-        self.check_against(ctx.records, start, player, others)
-    }
-
-    /// Returns whether the battle of these tickets may start now. If not, removes the first ticket that is refused.
-    pub(crate) fn readmit_tickets(
-        &mut self,
-        ctx: &mut ApplyContext<'_>,
-        start: Start<'_>,
-        sessions: &[SessionKey],
-    ) -> bool {
-        for (at, session) in sessions.iter().enumerate() {
-            if let Err(rejection) = self.admit_ticket(ctx, start, session.player, &sessions[..at]) {
-                self.lose_ticket(ctx, session);
-                let (session, rejection) = (session.clone(), Some(rejection.code().into()));
-                ctx.emit(Effect::TicketRechecked { session, rejection });
-                sessions.iter().for_each(|it| self.search_again(it.player));
-                return false;
-            }
-        }
-        true
+        // The account was checked when the player's session opened, and a ban or an erasure ends that session.
+        start.policy.checks_accounts = false;
+        self.check_player(ctx, start, player)
     }
 
     /// Checks that a battle may start at once for these sessions. A player who takes part without a session of their own
@@ -225,8 +237,7 @@ impl Machine {
         clocks: Clocks,
         sessions: &[SessionKey],
     ) -> Result<(), Rejection> {
-        let Start { origin, rule_set } = start;
-        let policy = Policy::of(origin, self.level);
+        let Start { origin, policy, rule_set, .. } = start;
         self.check_capacity(StartKind::direct(clocks))?;
         if origin == Origin::Backend && AssignmentsView::new(ctx.records).count() >= ASSIGNMENTS_MAX
         {
@@ -296,20 +307,15 @@ impl Machine {
         limit > 0 && self.rooms.live_of_player(player).nth(limit as usize - 1).is_some()
     }
 
-    /// Returns whether a block keeps a newcomer from joining a player, who in a private room is the host.
+    /// Returns whether the host of a private room has blocked a newcomer.
     pub(crate) fn is_kept_out(
         &self,
         records: &dyn Records,
-        origin: Origin,
         newcomer: PlayerId,
-        other: PlayerId,
+        host: PlayerId,
     ) -> bool {
-        match Policy::of(origin, self.level).blocks {
-            Blocks::All => BlocksView::new(records).is_either_blocked(newcomer, other),
-            Blocks::OfHost => {
-                !newcomer.is_bot() && BlocksView::new(records).has_blocked(other, newcomer)
-            }
-            Blocks::Ignored => false,
-        }
+        Policy::of(Origin::PrivateRoom, self.level).blocks == Blocks::OfHost
+            && !newcomer.is_bot()
+            && BlocksView::new(records).has_blocked(host, newcomer)
     }
 }

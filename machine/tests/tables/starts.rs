@@ -161,53 +161,6 @@ fn every_origin_follows_the_table_in_the_manual() {
     }
 }
 
-/// A ban and a block also remove the tickets that they affect, which a new rule need not do. Here they do not either.
-#[test]
-fn rule_that_removes_no_ticket_still_stops_its_battle() {
-    let obstruct_records = |world: &mut World, obstacle| {
-        let machine = world.machine.clone();
-        obstruct(world, obstacle, 1);
-        world.machine = machine;
-    };
-    let prepared = || {
-        let mut world = World::new();
-        world.ok(assign(&[0, 1, 2], LIVE));
-        world.end(&[1, 2, 3], Sides::default());
-        world
-    };
-    for origin in [Origin::Queue, Origin::Invitation, Origin::Rematch] {
-        let mut world = prepared();
-        obstruct_records(&mut world, Obstacle::Banned);
-        assert!(request(&mut world, origin, 1).is_err(), "{origin:?}");
-
-        for obstacle in [Obstacle::Banned, Obstacle::Blocked] {
-            let mut world = prepared();
-            (0..2).for_each(|it| drop(request(&mut world, origin, it).unwrap()));
-            obstruct_records(&mut world, obstacle);
-            let last = request(&mut world, origin, 2);
-            if (origin, obstacle) == (Origin::Rematch, Obstacle::Banned) {
-                // An offer is checked for every player of its battle.
-                assert_eq!(last, Err(Rejection::RematchUnavailable));
-                continue;
-            }
-            let waiting: Vec<_> = world.machine.all_tickets().map(|it| it.session.player).collect();
-            let expected: &[usize] = match (origin, obstacle) {
-                // A search passes over a pair that is refused, and so removes neither ticket.
-                (Origin::Queue, Obstacle::Blocked) => &[0, 1, 2],
-                // The later seat is refused, and a rematch rotates the seats.
-                (Origin::Rematch, _) => &[1, 2],
-                _ => &[0, 2],
-            };
-            let expected: Vec<_> = expected.iter().copied().map(player).collect();
-            assert_eq!((world.rooms.len(), waiting), (1, expected), "{origin:?} {obstacle:?}");
-            if origin != Origin::Rematch {
-                request(&mut world, origin, 3).unwrap();
-                assert_eq!(world.seating(), [0, 2, 3], "{origin:?} {obstacle:?}");
-            }
-        }
-    }
-}
-
 #[test]
 fn player_who_connects_later_leaves_queue_and_room_and_cannot_forfeit_the_unseen_battle() {
     let mut world = World::new();
