@@ -5,6 +5,7 @@ import { count, number, span, time } from '../web/words.js'
 import { ask } from './api.js'
 import { choice, nothing, player, state, table } from './parts.js'
 import { since } from './state.js'
+import { endReason } from './tell.js'
 
 /** @typedef {import('./types.js').Room} Room */
 /** @typedef {import('./types.js').BattleRow} BattleRow */
@@ -157,26 +158,13 @@ export function presence(room) {
 }
 
 /** @type {Record<string, string>} */
-const REASONS = {
-  all_pet_fainted: 'all of one side’s pets fainted',
-  surrender: 'the opponent surrendered or left',
-  timeout: 'the opponent ran out of time',
-  total_time_timeout: 'the opponent ran out of time',
-  banned: 'a player was banned',
-  erased: 'a player was erased',
-  rules_failed: 'the rules failed',
-  aborted: 'the battle was aborted',
-  abandoned: 'the battle was abandoned',
-}
-
-/** @type {Record<string, string>} */
 const STATUSES = { no_show: 'never came', left: 'left', timed_out: 'ran out of time', banned: 'was banned' }
 
 /** @param {{playerId: string, playerName: string}[]} players @param {import('./types.js').End | null} end */
 export function outcome(players, end) {
   const { winner, reason, places, seats = [] } = end ?? {}
   const absent = seats.map(({ status }, seat) => STATUSES[status] && `\u2068${players[seat]?.playerName}\u2069 ${STATUSES[status]}`)
-  const why = [reason && Object.hasOwn(REASONS, reason) ? REASONS[reason] : reason, ...absent].filter(Boolean).join('; ')
+  const why = [reason && endReason(reason), ...absent].filter(Boolean).join('; ')
   const name = players.find(player => player.playerId === winner)?.playerName
   const ranked = places?.map((it, seat) => ({ ...it, name: players[seat]?.playerName })).sort((one, other) => one.place - other.place)
   if (ranked)

@@ -19,10 +19,19 @@ const FAILURES = { no_rage: 'not enough rage', invalid_target: 'the target has f
 
 /** @type {Record<string, string>} */
 const ENDS = {
-  all_pet_fainted: 'all of the opponent’s pets have fainted',
+  all_pet_fainted: 'all of one side’s pets fainted',
   surrender: 'the opponent surrendered or left',
+  timeout: 'the opponent ran out of time',
   total_time_timeout: 'the opponent ran out of time',
+  banned: 'a player was banned',
+  erased: 'a player was erased',
+  rules_failed: 'the rules failed',
+  aborted: 'the battle was aborted',
+  abandoned: 'the battle was abandoned',
 }
+
+/** Words the reason for a battle's end. One of the rules' own stays as it is. @param {string} reason */
+export const endReason = reason => (Object.hasOwn(ENDS, reason) ? ENDS[reason] : reason)
 
 /** @type {Record<string, (data: Record<string, any>, names: Names) => Child>} */
 const SENTENCES = {
@@ -63,7 +72,7 @@ const SENTENCES = {
   ],
   RAGE_CHANGE: ({ player, before, after }, names) => [names.player(player), `: rage ${before} → ${after}`],
   BATTLE_END: ({ winner, reason }, names) =>
-    winner ? [names.player(winner), ' wins: ', ENDS[reason] ?? String(reason)] : 'The battle ends without a winner',
+    winner ? [names.player(winner), ' wins: ', endReason(String(reason))] : 'The battle ends without a winner',
 }
 
 /** @param {string | string[]} players @param {Names} names */
