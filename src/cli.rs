@@ -20,6 +20,7 @@ use serverv2_node::server::telemetry;
 
 mod advice;
 mod any_node;
+mod args;
 mod backup;
 mod ban;
 mod certs;

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::print;
 use serverv2_base::text::time::{InvalidDuration, parse_seconds};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, BanSubject, PutBanRequest};
 use serverv2_service::bans::{BAN_DURATION_MAX, Bans};
 
+use super::args::group;
 use super::confirm;
-use super::operate::{Target, is_json, print_json, print_success, with_target};
+use super::operate::{Target, print_reply, print_success, with_target};
 use super::player::{by_id_flag, reference};
 use super::table::table;
 
@@ -42,10 +42,7 @@ pub(super) fn command() -> Command {
     let verb = |name: &'static str, about: &'static str, subject: Arg| {
         with_target(Command::new(name).about(about).arg(subject))
     };
-    Command::new("ban")
-        .about("Ban players or networks, and lift bans")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
+    group("ban", "Ban players or networks, and lift bans")
         .subcommand(with_target(
             Command::new("list").about("List the active bans and their reasons"),
         ))
@@ -87,12 +84,7 @@ pub(super) async fn run(
     flags: &ArgMatches,
 ) -> Result<(), ControlError> {
     if verb == "list" {
-        let all = all(target, flags).await?;
-        if is_json(flags) {
-            print_json(&all);
-        } else {
-            print(&format_bans(&all));
-        }
+        print_reply(flags, &all(target, flags).await?, |it| format_bans(it));
         return Ok(());
     }
     let argument = flags.get_one::<String>(SUBJECT).cloned();

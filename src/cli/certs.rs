@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::{Arg, ArgMatches, Command, value_parser};
 use serverv2_base::certificates::issue::{self, CA_KEY_FILE, IssueError};
 
+use super::args::group;
 use super::operate::{failed, json_flag, print_success};
 
 const DIR: &str = "DIR";
@@ -26,20 +27,22 @@ pub(super) fn command() -> Command {
         .required(true)
         .value_parser(value_parser!(u64).range(1..=u64::from(u32::MAX)))
         .help("Node ids. A node that already has certificates gets new ones.");
-    Command::new("certs")
-        .about("Create the certificates with which the nodes of a cluster authenticate each other")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
-        .subcommand(
-            Command::new("init")
-                .about("Create the cluster's CA (once per cluster)")
-                .args([dir(), json_flag()]),
-        )
-        .subcommand(
-            Command::new("node")
-                .about("Create a certificate directory for each node, to copy there and set as PEER_CERTS")
-                .args([nodes, dir(), json_flag()]),
-        )
+    group(
+        "certs",
+        "Create the certificates with which the nodes of a cluster authenticate each other",
+    )
+    .subcommand(
+        Command::new("init")
+            .about("Create the cluster's CA (once per cluster)")
+            .args([dir(), json_flag()]),
+    )
+    .subcommand(
+        Command::new("node")
+            .about(
+                "Create a certificate directory for each node, to copy there and set as PEER_CERTS",
+            )
+            .args([nodes, dir(), json_flag()]),
+    )
 }
 
 pub(super) fn run(flags: &ArgMatches) -> ExitCode {

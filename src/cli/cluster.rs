@@ -8,14 +8,15 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
-use serverv2_base::system::output::{print, print_error};
+use serverv2_base::system::output::print_error;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::control::{ClusterState, MembershipChangeRequest};
 use serverv2_raft::{ChangeApplied, MemberView, MembersView, MembershipChange};
 use tokio::time::{Instant, sleep};
 
+use super::args::group;
 use super::confirm;
-use super::operate::{self, Target, is_json, print_success, with_target};
+use super::operate::{self, Target, is_json, print_reply, print_success, with_target};
 use super::table::table as lines;
 
 const NODE: &str = "NODE";
@@ -31,10 +32,7 @@ pub(super) fn command() -> Command {
     let node = |help: &'static str| {
         Arg::new(NODE).value_name("ID").value_parser(id()).required(true).help(help)
     };
-    Command::new("cluster")
-        .about("Show and change the cluster's membership, and enable the features of a new version")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
+    group("cluster", "Show and change the cluster's membership, and enable the features of a new version")
         .subcommand(with_target(
             Command::new("status")
                 .about("Show the members with their roles, liveness and replication progress"),
@@ -195,12 +193,7 @@ fn node_of(name: &str, flags: &ArgMatches) -> Option<(u64, String)> {
 async fn status(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let mut node = target.node().await?;
     let state: ClusterState = node.request(Method::GET, "/v1/cluster", &(), target.timeout).await?;
-    if is_json(flags) {
-        let text = serde_json::to_string(&state);
-        print(&text.map_err(|error| ControlError::Failed(error.to_string()))?);
-    } else {
-        print(&describe(&state));
-    }
+    print_reply(flags, &state, describe);
     Ok(())
 }
 

@@ -3,20 +3,18 @@
 
 use std::io::{self, IsTerminal as _};
 
-use clap::{Arg, ArgAction, ArgMatches};
+use clap::{Arg, ArgMatches};
 use serverv2_base::system::output::print_styled;
 use serverv2_node::control::client::ControlError;
 
+use super::args::switch;
 use super::operate::is_json;
 
 const YES: &str = "YES";
 
 /// Returns the `--yes` flag. Every command that asks must have it.
 pub(super) fn yes_flag() -> Arg {
-    Arg::new(YES)
-        .long("yes")
-        .action(ArgAction::SetTrue)
-        .help("Do not ask for confirmation. The command asks only on a terminal.")
+    switch(YES, "yes", "Do not ask for confirmation. The command asks only on a terminal.")
 }
 
 /// Returns whether `--yes` was given.

@@ -1,6 +1,6 @@
 //! `serverv2 console`: prints a console login URL, or revokes tokens. Requires access to the node's data directory.
 
-use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgGroup, ArgMatches, Command, value_parser};
 use hyper::Method;
 use serverv2_base::system::output::print;
 use serverv2_base::system::user::operator;
@@ -10,6 +10,7 @@ use serverv2_node::operator::ActionResult;
 use serverv2_node::operator::console_tokens::{HOURS_MAX, RevokedTokens};
 use serverv2_stores::credentials::Role;
 
+use super::args::switch;
 use super::operate::{Target, is_json, print_success};
 
 const READ_ONLY: &str = "READ_ONLY";
@@ -24,10 +25,7 @@ pub(super) fn command() -> Command {
         .args([REVOKE, REVOKE_NAME, REVOKE_ALL])
         .conflicts_with_all([READ_ONLY, HOURS, NAME]);
     Command::new("console").about("Print a URL that opens the console in a browser").group(revoking).args([
-        Arg::new(READ_ONLY)
-            .long("read-only")
-            .action(ArgAction::SetTrue)
-            .help("Grant read-only access."),
+        switch(READ_ONLY, "read-only", "Grant read-only access."),
         Arg::new(HOURS)
             .long("hours")
             .value_name("NUMBER")
@@ -46,10 +44,7 @@ pub(super) fn command() -> Command {
             .long("revoke-name")
             .value_name("TEXT")
             .help("Revoke all tokens issued so far with this user name."),
-        Arg::new(REVOKE_ALL)
-            .long("revoke-all")
-            .action(ArgAction::SetTrue)
-            .help("Revoke all tokens issued so far."),
+        switch(REVOKE_ALL, "revoke-all", "Revoke all tokens issued so far."),
     ])
 }
 

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::print;
 use serverv2_machine::{ErasedId, RoomId};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, ErasureStatus};
 use serverv2_service::erasure::parse_erasures;
 use tokio::time::{Instant, sleep};
 
+use super::args::group;
 use super::confirm;
 use super::files::{Existing, OutputFile, file_arg, output_name};
-use super::operate::{Target, is_json, print_success, with_target};
+use super::operate::{Target, print_reply, print_success, with_target};
 
 const PLAYER: &str = "PLAYER";
 const TO: &str = "TO";
@@ -54,10 +54,7 @@ pub(super) fn command() -> Command {
             .about("Erase all players in an exported list")
             .args([from, confirm::yes_flag()]),
     ];
-    Command::new("erasure")
-        .about("Follow erasures to their end, and repeat them after a restore")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
+    group("erasure", "Follow erasures to their end, and repeat them after a restore")
         .subcommands(verbs.map(with_target))
 }
 
@@ -73,12 +70,8 @@ pub(super) async fn run(
         "export" => return export(target, flags, &file(TO)).await,
         "apply" => apply(target, flags, &file(FROM)).await?,
         _ => {
-            let status = status(target).await?;
-            if is_json(flags) {
-                print(&serde_json::to_string(&status).unwrap_or_default());
-                return Ok(());
-            }
-            describe(&status)
+            print_reply(flags, &status(target).await?, describe);
+            return Ok(());
         }
     };
     print_success(flags, &message);

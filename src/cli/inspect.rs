@@ -4,19 +4,17 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
-use serverv2_base::system::output::print;
 use serverv2_battle::places::Place;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{
-    ActionResult, BattleList, BattleRow, PlayerDetails, PlayerList, QueueList, RoomList, RoomRow,
+    BattleList, BattleRow, PlayerDetails, PlayerList, QueueList, RoomList, RoomRow,
 };
 
+use super::args::group;
 use super::messages::format_messages;
-use super::operate::{self, Target, is_json, print_json, print_success, with_target};
-use super::table::{format_duration, table};
+use super::operate::{self, Target, print_reply, with_target};
+use super::table::{format_duration, or_dash, table};
 use super::{export, league, personal, player};
 
 pub(super) const ID: &str = "ID";
@@ -33,9 +31,6 @@ pub(super) fn commands() -> [Command; 4] {
     let id = |what: &'static str| {
         // Ids can start with a hyphen.
         Arg::new(ID).value_name("ID").required(true).allow_hyphen_values(true).help(what)
-    };
-    let group = |name: &'static str, about: &'static str| {
-        Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
     };
     let limit = Arg::new(LIMIT)
         .long("limit")
@@ -141,29 +136,30 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
     let command_name = format!("{name} {verb}");
     operate::command(&command_name, flags, async |target: &Target, flags: &ArgMatches| {
         match (name, verb) {
-            ("room", "list") => show(target, flags, &query("/v1/rooms", flags), rooms).await,
+            ("room", "list") => target.show(flags, &query("/v1/rooms", flags), rooms).await,
             ("room", "close") => {
                 super::confirm::ask(
                     flags,
                     "End this battle without a winner? It cannot be resumed.",
                 )?;
-                post_action(target, flags, &path_with_id("/v1/rooms", flags), "close", &()).await
+                target.act(flags, &(path_with_id("/v1/rooms", flags) + "/close"), &()).await
             }
             ("room", _) => {
-                show(target, flags, &path_with_id("/v1/rooms", flags), |room: &Json| {
-                    let row = serde_json::from_value::<RoomRow>(room.clone());
-                    format_messages(
-                        &row.map(|row| rooms_table(&[row])).unwrap_or_default(),
-                        room,
-                        "stateNow",
-                    )
-                })
-                .await
+                target
+                    .show(flags, &path_with_id("/v1/rooms", flags), |room: &Json| {
+                        let row = serde_json::from_value::<RoomRow>(room.clone());
+                        format_messages(
+                            &row.map(|row| rooms_table(&[row])).unwrap_or_default(),
+                            room,
+                            "stateNow",
+                        )
+                    })
+                    .await
             }
-            ("player", "list") => show(target, flags, &query("/v1/players", flags), players).await,
+            ("player", "list") => target.show(flags, &query("/v1/players", flags), players).await,
             ("player", "kick") => {
                 let body = serde_json::json!({"reason": flags.get_one::<String>("reason")});
-                post_action(target, flags, &player::path("/v1/players", flags), "kick", &body).await
+                target.act(flags, &(player::path("/v1/players", flags) + "/kick"), &body).await
             }
             ("player", "pause" | "resume" | "logout")
             | ("battle", "start" | "running" | "result" | "results" | "abort" | "add-time") => {
@@ -172,71 +168,35 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
             ("player", "export") => personal::export(target, flags).await,
             ("player", "erase") => personal::erase(target, flags).await,
             ("player", "unbind") => {
-                post_action(target, flags, &player::path("/v1/players", flags), verb, &()).await
+                target.act(flags, &(player::path("/v1/players", flags) + "/unbind"), &()).await
             }
             ("player", "block" | "unblock") => player::block(target, flags, verb).await,
             ("player", _) => {
-                show(target, flags, &player::path("/v1/players", flags), player::format_player)
-                    .await
+                target.show(flags, &player::path("/v1/players", flags), player::format_player).await
             }
-            ("queue", "list") => show(target, flags, "/v1/queue", queue).await,
+            ("queue", "list") => target.show(flags, "/v1/queue", queue).await,
             ("queue", "explain") => {
-                show(target, flags, &player::path("/v1/queue", flags), player::format_explanation)
+                target
+                    .show(flags, &player::path("/v1/queue", flags), player::format_explanation)
                     .await
             }
             ("queue", _) => show_player_tickets(target, flags).await,
-            (_, "list") => show(target, flags, &query("/v1/battles", flags), battles).await,
+            (_, "list") => target.show(flags, &query("/v1/battles", flags), battles).await,
             (_, "export") => export::run(target, flags, &path_with_id("/v1/battles", flags)).await,
             _ => {
-                show(target, flags, &path_with_id("/v1/battles", flags), |battle: &Json| {
-                    let row = serde_json::from_value::<BattleRow>(battle.clone());
-                    format_messages(
-                        &row.map(|row| battles_table(&[row])).unwrap_or_default(),
-                        battle,
-                        "state",
-                    )
-                })
-                .await
+                target
+                    .show(flags, &path_with_id("/v1/battles", flags), |battle: &Json| {
+                        let row = serde_json::from_value::<BattleRow>(battle.clone());
+                        format_messages(
+                            &row.map(|row| battles_table(&[row])).unwrap_or_default(),
+                            battle,
+                            "state",
+                        )
+                    })
+                    .await
             }
         }
     })
-}
-
-/// Sends a GET request and prints the response, as JSON or as human-readable text.
-async fn show<T: DeserializeOwned + Serialize>(
-    target: &Target,
-    flags: &ArgMatches,
-    path: &str,
-    describe: impl Fn(&T) -> String,
-) -> Result<(), ControlError> {
-    let answer: T = target.request(flags, Method::GET, path, &()).await?;
-    print_reply(flags, &answer, describe);
-    Ok(())
-}
-
-pub(super) fn print_reply<T: Serialize>(
-    flags: &ArgMatches,
-    answer: &T,
-    describe: impl Fn(&T) -> String,
-) {
-    if is_json(flags) {
-        print_json(answer);
-    } else {
-        print(&describe(answer));
-    }
-}
-
-async fn post_action(
-    target: &Target,
-    flags: &ArgMatches,
-    path: &str,
-    verb: &str,
-    body: &impl serde::Serialize,
-) -> Result<(), ControlError> {
-    let done: ActionResult =
-        target.request(flags, Method::POST, &format!("{path}/{verb}"), body).await?;
-    print_success(flags, &done.message);
-    Ok(())
 }
 
 async fn show_player_tickets(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
@@ -279,10 +239,6 @@ fn query(path: &str, flags: &ArgMatches) -> String {
         }
     }
     format!("{path}?{}", query.finish())
-}
-
-fn or_dash<T: ToString>(value: Option<T>) -> String {
-    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
 /// Formats a count, such as "3 of 10 rooms".

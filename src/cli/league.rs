@@ -11,9 +11,10 @@ use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::PlayerDetails;
 use serverv2_node::rest::backend::{BackendBattle, BackendResult, BattlePage, ResultPage};
 
-use super::inspect::{ID, LIMIT, join_path, path_with_id, print_reply};
-use super::operate::{Target, with_target};
-use super::table::table;
+use super::args::switch;
+use super::inspect::{ID, LIMIT, join_path, path_with_id};
+use super::operate::{Target, print_reply, with_target};
+use super::table::{or_dash, table};
 use super::{confirm, player};
 
 const BATTLES: &str = "/api/v1/backend/battles";
@@ -26,10 +27,6 @@ fn duration(text: &str) -> Result<u64, String> {
 
 fn option(name: &'static str, value: &'static str, help: &'static str) -> Arg {
     Arg::new(name).long(name).value_name(value).allow_hyphen_values(true).help(help)
-}
-
-fn switch(name: &'static str, help: &'static str) -> Arg {
-    Arg::new(name).long(name).action(ArgAction::SetTrue).help(help)
 }
 
 /// Returns the subcommands of `battle`.
@@ -46,8 +43,8 @@ pub(super) fn battle_commands(room: &Arg, limit: &Arg) -> [Command; 6] {
             option("team", "JSON", "A player's team, if the rules have teams. Once for each seat.")
                 .value_parser(|text: &str| serde_json::from_str::<Json>(text))
                 .action(ArgAction::Append),
-            switch("unrated", "Change no rating."),
-            switch("unlisted", "Keep the battle out of the lists of battles to watch."),
+            switch("unrated", "unrated", "Change no rating."),
+            switch("unlisted", "unlisted", "Keep the battle out of the lists of battles to watch."),
             option("reference", "TEXT", "Your own name for the battle, which its webhooks repeat."),
             option(
                 "key",
@@ -250,7 +247,6 @@ fn one(battle: &BackendBattle) -> String {
 }
 
 fn rows(battles: &[BackendBattle]) -> String {
-    let or_dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
     let row = |battle: &BackendBattle| {
         let names = |only_on_turn: bool| {
             let players =
@@ -265,11 +261,11 @@ fn rows(battles: &[BackendBattle]) -> String {
         let BackendBattle { room_id, rule_set_id, deadline, reference, .. } = battle;
         [
             room_id.to_string(),
-            or_dash(rule_set_id),
+            or_dash(rule_set_id.as_ref()),
             names(false),
             state,
-            or_dash(deadline),
-            or_dash(reference),
+            or_dash(deadline.as_ref()),
+            or_dash(reference.as_ref()),
         ]
     };
     table(

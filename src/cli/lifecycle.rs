@@ -5,7 +5,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
 use serverv2_base::system::output::print_error;
 use serverv2_node::control::client::ControlError;
@@ -14,6 +14,7 @@ use serverv2_raft::DataDirStatus;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::BAD_SETTINGS;
+use super::args::switch;
 use super::confirm::{ask, yes_flag};
 use super::operate::{self, Target, failed, print_success};
 use super::progress::Progress;
@@ -25,7 +26,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the `serverv2 cluster` subcommands defined in this module.
 pub(super) fn cluster_commands() -> [Command; 4] {
-    let confirm = Arg::new(LOSE_THE_OTHERS).long("lose-the-others").action(ArgAction::SetTrue).help(
+    let confirm = switch(
+        LOSE_THE_OTHERS,
+        "lose-the-others",
         "Perform the recovery. The other nodes of the old cluster are permanently excluded, and data that only \
          they had is lost. Without this flag, the command is a dry run.",
     );

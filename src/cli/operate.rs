@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -22,8 +22,10 @@ use serverv2_base::system::output::{escape_controls, escape_controls_json, print
 use serverv2_config::{self as config, InvalidSettings, SETTINGS, Settings, Sources};
 use serverv2_node::control::client::{ControlClient, ControlError};
 use serverv2_node::control::running_below;
+use serverv2_node::operator::ActionResult;
 
 use super::advice::FOR_RESOURCE_LIMIT;
+use super::args::switch;
 use super::{CONFIG, FAILED, any_node, reject_settings};
 
 pub(super) const DATA_DIR: &str = "DATA_DIR";
@@ -93,6 +95,29 @@ impl Target {
         node
     }
 
+    /// Sends a GET request and prints the response.
+    pub(super) async fn show<T: DeserializeOwned + Serialize>(
+        &self,
+        flags: &ArgMatches,
+        path: &str,
+        describe: impl Fn(&T) -> String,
+    ) -> Result<(), ControlError> {
+        print_reply(flags, &self.request(flags, Method::GET, path, &()).await?, describe);
+        Ok(())
+    }
+
+    /// Posts an action and prints the node's message.
+    pub(super) async fn act(
+        &self,
+        flags: &ArgMatches,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<(), ControlError> {
+        let done: ActionResult = self.request(flags, Method::POST, path, body).await?;
+        print_success(flags, &done.message);
+        Ok(())
+    }
+
     /// Sends a request whose response will be printed. Without `--json`, every string in the response or error is
     /// escaped by [`one_line`].
     pub(super) async fn request<T: DeserializeOwned>(
@@ -136,9 +161,13 @@ fn escape_strings(value: Json) -> Json {
     }
 }
 
-/// Prints a value as one line of JSON.
-pub(super) fn print_json(value: &impl Serialize) {
-    print(&json_line(value));
+/// Prints a value as one line of JSON, or as text for people.
+pub(super) fn print_reply<T: Serialize>(
+    flags: &ArgMatches,
+    value: &T,
+    describe: impl Fn(&T) -> String,
+) {
+    print(&if is_json(flags) { json_line(value) } else { describe(value) });
 }
 
 /// Serialises a value, using JSON's own escapes for the characters that a terminal would interpret.
@@ -178,7 +207,9 @@ fn with_dir_flags(command: Command, help: &'static str) -> Command {
 
 /// Returns the `--json` flag.
 pub(super) fn json_flag() -> Arg {
-    Arg::new(JSON).long("json").action(ArgAction::SetTrue).help(
+    switch(
+        JSON,
+        "json",
         "Print machine-readable output: one JSON object per message, including errors on standard error.",
     )
 }

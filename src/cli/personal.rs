@@ -4,12 +4,11 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
-use serverv2_base::system::output::print;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{EraseResult, PlayerDetails};
 
 use super::files::{Existing, OutputFile, output_name};
-use super::operate::{Target, is_json, print_json, with_target};
+use super::operate::{Target, print_reply, with_target};
 use super::{confirm, player};
 
 const OUTPUT: &str = "OUTPUT";
@@ -73,11 +72,7 @@ pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), Con
     }
     let path = format!("{path}/erase");
     let erased: EraseResult = target.request(flags, Method::POST, &path, &()).await?;
-    if is_json(flags) {
-        print_json(&erased);
-    } else {
-        print(&format!("{}\n{}", erased.message, BACKUP_NOTICE));
-    }
+    print_reply(flags, &erased, |it| format!("{}\n{BACKUP_NOTICE}", it.message));
     Ok(())
 }
 

@@ -1,13 +1,13 @@
 //! The arguments that name a player, the output of `player show` and `queue explain`, and `player block|unblock`.
 
-use clap::{Arg, ArgAction, ArgMatches, Command};
-use hyper::Method;
+use clap::{Arg, ArgMatches, Command};
 use serverv2_node::control::client::ControlError;
-use serverv2_node::operator::{ActionResult, OtherPlayer, PlayerDetails};
+use serverv2_node::operator::{OtherPlayer, PlayerDetails};
 use serverv2_service::explanation::Explained;
 
+use super::args::switch;
 use super::inspect::{ID, join_path};
-use super::operate::{Target, print_success, with_target};
+use super::operate::{Target, with_target};
 use super::table::{format_duration, table};
 
 const OTHER: &str = "OTHER";
@@ -15,10 +15,7 @@ const BY_ID: &str = "BY_ID";
 
 /// Returns the `--id` flag, which every command that takes a player has.
 pub(super) fn by_id_flag() -> Arg {
-    Arg::new(BY_ID)
-        .long("id")
-        .action(ArgAction::SetTrue)
-        .help("Look players up only by id, never by name. Use this in scripts.")
+    switch(BY_ID, "id", "Look players up only by id, never by name. Use this in scripts.")
 }
 
 /// Converts an id or name to the reference that the node resolves, in which `id:` and `name:` are prefixes.
@@ -61,10 +58,7 @@ pub(super) async fn block(
 ) -> Result<(), ControlError> {
     let path = format!("{}/{verb}", path("/v1/players", flags));
     let other = reference(flags, flags.get_one::<String>(OTHER).map_or("", String::as_str));
-    let done: ActionResult =
-        target.request(flags, Method::POST, &path, &OtherPlayer { other }).await?;
-    print_success(flags, &done.message);
-    Ok(())
+    target.act(flags, &path, &OtherPlayer { other }).await
 }
 
 /// Formats the explanation of why a player has no opponent yet.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgMatches, Command, value_parser};
 use serverv2_base::system::output::print_error;
 use serverv2_battle::scripted::{self, pack};
 use serverv2_rules::author::{
@@ -13,6 +13,7 @@ use serverv2_rules::author::{
 };
 use serverv2_rules::{Bundle, Limits, Pool, nodejs};
 
+use super::args::{group, switch};
 use super::{BAD_SETTINGS, FAILED};
 
 const DIR: &str = "DIR";
@@ -40,10 +41,7 @@ pub(super) fn command() -> Command {
         Arg::new(name).long(flag).value_name("NUMBER").value_parser(value_parser!(u64)).help(help)
     };
     let rules = || path(DIR, "Directory of the pack that contains the rules.").required(true);
-    Command::new("rules")
-        .about("Develop rules for your own game: create them, test them and replay battles")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
+    group("rules", "Develop rules for your own game: create them, test them and replay battles")
         .subcommand(
             Command::new("new")
                 .about("Create a small starter game in a new directory, or a pack for an existing boardgame.io project")
@@ -69,14 +67,8 @@ pub(super) fn command() -> Command {
                     number(SECONDS, "seconds", "How long to play.").default_value("10"),
                     number(SEED, "seed", "Seed printed by an earlier test, to play the same battles again."),
                     number(JOBS, "jobs", "Number of battles to play at once. [default: the number of cores]"),
-                    Arg::new(KEEP_GOING)
-                        .long("keep-going")
-                        .action(ArgAction::SetTrue)
-                        .help("Continue after a failure, and report each different problem once."),
-                    Arg::new(COMPARE)
-                        .long("compare-engines")
-                        .action(ArgAction::SetTrue)
-                        .help("Replay each battle in both QuickJS and Node.js, and fail at the first difference."),
+                    switch(KEEP_GOING, "keep-going", "Continue after a failure, and report each different problem once."),
+                    switch(COMPARE, "compare-engines", "Replay each battle in both QuickJS and Node.js, and fail at the first difference."),
                 ]),
         )
         .subcommand(

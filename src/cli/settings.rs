@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
 use serde_json::json;
 use serverv2_base::system::output::print;
@@ -17,6 +17,7 @@ use serverv2_node::mail::Mailer;
 use serverv2_node::server::{self, telemetry};
 use tracing::warn;
 
+use super::args::{group, switch};
 use super::operate::{failed, is_json, json_flag, print_success};
 use super::table::table;
 use super::{BAD_SETTINGS, load, reject_settings, sources, with_settings};
@@ -29,20 +30,16 @@ const GIVEN: &str = "GIVEN";
 const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) fn command() -> Command {
-    let mode = Arg::new(FOR_DEV)
-        .long("dev")
-        .action(ArgAction::SetTrue)
-        .help("Load the settings as `serverv2 dev` would, instead of `serverv2 run`.");
-    let given = Arg::new(GIVEN)
-        .long("given")
-        .action(ArgAction::SetTrue)
-        .help("Print only settings that were set explicitly, not defaults.");
+    let mode = switch(
+        FOR_DEV,
+        "dev",
+        "Load the settings as `serverv2 dev` would, instead of `serverv2 run`.",
+    );
+    let given =
+        switch(GIVEN, "given", "Print only settings that were set explicitly, not defaults.");
     let settings =
         |command: Command| with_settings(Mode::Run, command).arg(mode.clone()).arg(json_flag());
-    Command::new("config")
-        .about("Check the settings, or print them with their sources, without starting a server")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
+    group("config", "Check the settings, or print them with their sources, without starting a server")
         .subcommand(settings(Command::new("check").about(
             "Check the settings, and the files and stores that they name, as `run` does; exit code 2 if they are invalid",
         )))

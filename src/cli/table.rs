@@ -25,6 +25,11 @@ pub(super) fn table<const N: usize>(headers: [&str; N], rows: Vec<[String; N]>) 
     lines.collect::<Vec<_>>().join("\n")
 }
 
+/// Fills a cell whose value may be missing.
+pub(super) fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
 fn fit_cell(cell: &str) -> String {
     let cell = escape_controls(cell, |_| false);
     if cell.width() <= CELL_MAX {

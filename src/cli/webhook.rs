@@ -1,14 +1,13 @@
 //! `serverv2 webhook`: lists, resends and discards the events that were given up, and sends a test event.
 
-use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command, value_parser};
-use hyper::Method;
+use clap::{Arg, ArgGroup, ArgMatches, Command, value_parser};
 use serverv2_node::control::client::ControlError;
-use serverv2_node::operator::{ActionResult, FailedWebhook, WebhookRange, WebhookStatus};
+use serverv2_node::operator::{FailedWebhook, WebhookRange, WebhookStatus};
 
+use super::args::{group, switch};
 use super::confirm;
-use super::inspect::print_reply;
-use super::operate::{Target, print_success, with_target};
-use super::table::table;
+use super::operate::{Target, with_target};
+use super::table::{or_dash, table};
 
 const NUMBER: &str = "NUMBER";
 const ALL: &str = "ALL";
@@ -19,12 +18,7 @@ pub(super) fn command() -> Command {
         Command::new(name)
             .about(about)
             .arg(number().help("The event's number, as shown by `webhook list`."))
-            .arg(
-                Arg::new(ALL)
-                    .long("all")
-                    .action(ArgAction::SetTrue)
-                    .help("Take all failed events."),
-            )
+            .arg(switch(ALL, "all", "Take all failed events."))
             .group(ArgGroup::new("events").args([NUMBER, ALL]).required(true))
     };
     let verbs = [
@@ -36,10 +30,7 @@ pub(super) fn command() -> Command {
         Command::new("test")
             .about("Send a test event from this node, and resume the delivery after 410 Gone"),
     ];
-    Command::new("webhook")
-        .about("List, resend or discard failed webhooks, or send a test event")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
+    group("webhook", "List, resend or discard failed webhooks, or send a test event")
         .subcommands(verbs.map(with_target))
 }
 
@@ -51,17 +42,13 @@ pub(super) async fn run(
     let number = flags.try_get_one::<u64>(NUMBER).ok().flatten().copied();
     if verb == "list" {
         let path = format!("/v1/webhooks?from={}", number.unwrap_or(0));
-        print_reply(flags, &target.request(flags, Method::GET, &path, &()).await?, describe);
-        return Ok(());
+        return target.show(flags, &path, describe).await;
     }
     if verb == "discard" {
         confirm::ask(flags, "Delete them? They cannot be sent again.")?;
     }
     let range = WebhookRange { from: number.unwrap_or(0), to: number.unwrap_or(u64::MAX) };
-    let done: ActionResult =
-        target.request(flags, Method::POST, &format!("/v1/webhooks/{verb}"), &range).await?;
-    print_success(flags, &done.message);
-    Ok(())
+    target.act(flags, &format!("/v1/webhooks/{verb}"), &range).await
 }
 
 fn describe(status: &WebhookStatus) -> String {
@@ -83,8 +70,13 @@ fn describe(status: &WebhookStatus) -> String {
             .map(|it| format!("node {it} has no WEBHOOK_URL")),
     );
     let row = |FailedWebhook { number, kind, timestamp, room_id, reason, .. }: &FailedWebhook| {
-        let room = room_id.clone().unwrap_or_else(|| "-".to_owned());
-        [number.to_string(), timestamp.clone(), kind.clone(), room, reason.clone()]
+        [
+            number.to_string(),
+            timestamp.clone(),
+            kind.clone(),
+            or_dash(room_id.as_ref()),
+            reason.clone(),
+        ]
     };
     if !events.is_empty() {
         lines.push(table(
