@@ -255,6 +255,23 @@ export type BattleReconnect = {
   shouldRedirect: boolean
 }
 
+/** The end of a battle. */
+export type BattleResult = {
+  /** ISO 8601. */
+  endedAt: string
+  /** Whether the battle ended without a result. */
+  isAborted: boolean
+  /** In the order of the seats. Absent if `winnerId` says everything about two players. */
+  places?: Array<Place>
+  /** As in `BATTLE_END`, or `banned` or `erased`. An aborted battle has `aborted`, `expired` or `rules_failed`. */
+  reason: string
+  /** What became of each seat. Absent if the battle has no result record. */
+  seats?: Array<SeatResult>
+  /** The ids of the players on each side, if the rules or the rule set have named sides. */
+  sides?: Array<Array<string>>
+  winnerId: NanoIdText | null
+}
+
 /** Whether a battle has started or ended. */
 export type BattleStatus = "Unstarted" | "On" | "Ended"
 
@@ -329,7 +346,7 @@ export type CorrespondenceBattle = {
   opponentName: string
   /** All players, in the order of their seats. Absent if there are two. */
   players?: Array<CorrespondencePlayer>
-  result: CorrespondenceResult | null
+  result: BattleResult | null
   /** The battle, for `openBattle`. */
   roomId: NanoIdText
   /** The battle's rule set. */
@@ -344,23 +361,6 @@ export type CorrespondencePlayer = {
   hasLeft: boolean
   id: NanoIdText
   name: string
-}
-
-/** The end of a battle. */
-export type CorrespondenceResult = {
-  /** ISO 8601. */
-  endedAt: string
-  /** Whether the battle ended without a result. */
-  isAborted: boolean
-  /** In the order of the seats. Absent if `winnerId` says everything about two players. */
-  places?: Array<Place>
-  /** As in `BATTLE_END`, or `banned` or `erased`. An aborted battle has `aborted`, `expired` or `rules_failed`. */
-  reason: string
-  /** What became of each seat. Absent if the battle has no result record. */
-  seats?: Array<SeatResult>
-  /** The ids of the players on each side, if the rules or the rule set have named sides. */
-  sides?: Array<Array<string>>
-  winnerId: NanoIdText | null
 }
 
 /** A request for a correspondence battle. */
@@ -841,7 +841,7 @@ export type RoomClosed = {
   /** `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a correspondence battle, which goes on. `left` if the player has given up a live battle of more than two. */
   reason?: string
   /** In the extended protocol, once the battle has ended. */
-  result?: CorrespondenceResult
+  result?: BattleResult
   roomId: NanoIdText
 }
 

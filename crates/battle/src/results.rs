@@ -11,7 +11,7 @@ use crate::schema::NanoIdText;
 /// The end of a battle.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[schema(as = CorrespondenceResult)]
+#[schema(as = BattleResult)]
 pub struct WireResult {
     /// Null unless one player has won alone.
     #[schema(value_type = Option<NanoIdText>, required = true)]
