@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use encoding_rs::UTF_8;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -65,14 +66,17 @@ impl CertificateFile {
     /// Parses contents that are not in a file of their own. Errors refer to them as `name`.
     pub fn parse(name: &Path, bytes: &[u8]) -> Result<Self, CertificateError> {
         let error = |reason: String| CertificateError::new(name, &reason);
-        let text = text::file::decode(bytes)
-            .map_err(|reason| error(format!("not in PEM format ({reason}); {CONVERT}")))?;
+        // Text outside the sections may be in any encoding, and each part of a joined file may have a byte order mark.
+        let text = text::file::normalise(&UTF_8.decode(bytes).0).replace('\u{feff}', "");
+        if text.contains('\0') {
+            return Err(error(format!("not in PEM format, or partly in UTF-16; {CONVERT}")));
+        }
         let sections = CertificateDer::pem_slice_iter(text.as_bytes()).flatten();
         let certificates: Vec<_> = sections.filter(|it| Parts::parse(it).is_some()).collect();
         // The parser silently skips a section whose first line is damaged, which would leave a gap in a chain.
         let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-        let markers: usize = lines.map(|line| line.matches("CERTIFICATE-").count()).sum();
-        let (read, total) = (certificates.len(), markers.div_ceil(2));
+        let (read, total) =
+            (certificates.len(), lines.map(count_markers).sum::<usize>().div_ceil(2));
         if read < total {
             return Err(error(format!(
                 "only {read} of its {total} certificates are intact PEM: copy the file again, with each \
@@ -115,6 +119,17 @@ impl CertificateFile {
     /// Builds an error about this file.
     pub(super) fn error(&self, reason: &dyn Display) -> CertificateError {
         CertificateError::new(&self.path, reason)
+    }
+}
+
+/// Returns how many certificates begin or end on a line, even if its dashes are mangled or the file ends within it.
+fn count_markers(line: &str) -> usize {
+    let all = line.matches(" CERTIFICATE").count() - line.matches(" CERTIFICATE REQUEST").count();
+    let is_cut = line.len() > "-----".len() && "-----BEGIN CERTIFICATE".starts_with(line);
+    if line.contains("BEGIN") || line.contains("END") || is_cut {
+        all.max(is_cut.into())
+    } else {
+        0
     }
 }
 
