@@ -89,7 +89,7 @@ export async function readProject(root, warn) {
   if (typeof localsConvention === 'function') warn('css.modules.localsConvention is a function, and is taken to be camelCase.')
   const stored = ENV_FILES.map(name => join(root, name)).filter(existsSync)
   const { name, version, dependencies, devDependencies } = JSON.parse(readText(join(root, 'package.json')))
-  const dotenv = stored[0] && (await importPackage('dotenv', [root, dirname(fileURLToPath(import.meta.url))], basename(stored[0])))
+  const dotenv = stored[0] && (await importPackage('dotenv', [dirname(fileURLToPath(import.meta.url)), root], basename(stored[0])))
   const variables = Object.assign({}, ...stored.map(path => dotenv.parse(readText(path))))
   const given = { ...process.env, npm_package_name: name, npm_package_version: version, PUBLIC_URL: '' }
   /** @type {Project['env']} */

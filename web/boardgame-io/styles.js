@@ -65,7 +65,7 @@ export const styles = (dirs, project, warn) => ({
     }))
 
     build.onLoad({ filter: STYLE }, async ({ path }) => {
-      let [contents, watchFiles] = [readText(path), [path]]
+      let [contents, watchFiles] = [readText(path, { fatal: !path.includes('node_modules') }), [path]]
       if (!path.endsWith('.css')) {
         const sass = await importPackage('sass', dirs, 'Sass')
         const { css, loadedUrls } = sass.compile(path, { loadPaths, importers: [{ findFileUrl }], logger: sass.Logger.silent })

@@ -121,6 +121,15 @@ test("a board's pictures become the pack's assets", async () => {
   assert.ok(readFileSync(join(dir, 'look.js'), 'utf8').includes(`assets/built/${name}`))
 })
 
+test("a dependency's style sheet need not be UTF-8, because its user cannot save it again", async () => {
+  const dir = await built(project('export default { moves: {} }', {
+    'pack.json': JSON.stringify({ id: 'game', version: '1.0.0', rules: 'rules.js', look: 'look.js' }),
+    'src/look.js': "import 'old/old.css'; export default () => null",
+    'src/node_modules/old/old.css': Buffer.from('/* © */ .felt { color: green }', 'latin1'),
+  }))
+  assert.match(readFileSync(join(dir, 'look.js'), 'utf8'), /\.felt/)
+})
+
 test('the build warns of what a board would lack, and takes pictures from another directory', async t => {
   const warn = t.mock.method(console, 'warn', () => {})
   const dir = project('export default { moves: {} }', {
