@@ -70,20 +70,19 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         let result = match verb {
             "check" => {
                 let (problems, warnings) = telemetry::collect_warnings(|| find_problems(&settings));
+                settings.warnings.extend(warnings);
                 if !problems.is_empty() {
-                    let bad = problems.join("\n  ");
+                    let bad = problems.join("\n  ") + &list_warnings(&settings);
                     return report_invalid(
                         flags,
                         &format!("invalid settings, nothing was started:\n  {bad}"),
                     );
                 }
-                settings.warnings.extend(warnings);
                 Ok("the settings are valid".to_owned())
             }
             _ => send_test_email(&settings.mail, flags.get_one(ADDRESS).map_or("", String::as_str)),
         };
-        let warnings: String =
-            settings.warnings.iter().map(|it| format!("\n  warning: {it}")).collect();
+        let warnings = list_warnings(&settings);
         match result {
             Ok(text) => print_success(flags, &(text + &warnings)),
             Err(error) => return failed("config test-email", flags, &format!("{error}{warnings}")),
@@ -105,6 +104,10 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     }
     // Report errors after printing the settings, since the user may be printing them to debug those errors.
     loaded.map_or_else(|bad| report_invalid(flags, &bad), |_| ExitCode::SUCCESS)
+}
+
+fn list_warnings(settings: &Settings) -> String {
+    settings.warnings.iter().map(|it| format!("\n  warning: {it}")).collect()
 }
 
 /// Returns the reasons for which a node would not start.

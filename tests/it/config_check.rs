@@ -87,6 +87,7 @@ async fn check_works_beside_the_running_node_and_shows_its_warnings() {
     let output = run_to_exit(&[&check[..], &other].concat(), &BASE).await;
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(text.contains("TLS_CERTS: ") && text.contains("DATA_DIR: "), "{text}");
+    assert!(text.contains("warning: REDIS_SESSION_TOKENS is true"), "{text}");
 }
 
 #[tokio::test]
