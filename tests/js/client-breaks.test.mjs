@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 
-import { Client, closeClients } from './npm-client.mjs'
+import { Client, closeClients, withoutRecord } from './npm-client.mjs'
 import { closeAll, Player } from './player.mjs'
 import { freePorts, temporary } from './programs.mjs'
 import { Node, PATIENT, serverv2, startServer } from './server.mjs'
@@ -76,7 +76,7 @@ test('a surrender right after the match does not wait for an opponent who is not
   await idleOpponent()
   ann.on('matchSuccess', () => ann.surrender())
   const [end] = await Promise.all([ann.next('end'), ann.queue()])
-  assert.deepEqual([end, ann.fighting], [ABORTED, false])
+  assert.deepEqual([withoutRecord(end), ann.fighting], [ABORTED, false])
 })
 
 test('a battle that ends before the client has fetched its state still has an end', async () => {
@@ -89,7 +89,7 @@ test('a battle that ends before the client has fetched its state still has an en
   await surrender()
   const ended = ann.next('end')
   ann.goOnline()
-  assert.deepEqual(await ended, { winner: ann.playerId, reason: 'surrender' })
+  assert.deepEqual(withoutRecord(await ended), { winner: ann.playerId, reason: 'surrender' })
   await joined
 })
 

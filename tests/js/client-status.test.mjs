@@ -97,7 +97,9 @@ test('a choice answers only its own prompt, and the end has the new rating', asy
   const rated = new Promise(resolve => ann.on('end', () => resolve(ratings(server.url, ann.playerId))))
   await bob.surrender()
   assert.equal((await rated)[0].wins, 1)
-  assert.deepEqual([ann.status.result, ann.status.choices], [{ winner: ann.playerId, reason: 'surrender' }, []])
+  const { record, ...end } = ann.status.result
+  assert.deepEqual([end, ann.status.choices], [{ winner: ann.playerId, reason: 'surrender' }, []])
+  assert.deepEqual([record.winnerId, record.seats.map(it => it.status).sort()], [ann.playerId, ['played', 'surrendered']])
 })
 
 test('a choice that was not sent leaves the prompt open', async () => {

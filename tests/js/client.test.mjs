@@ -11,7 +11,7 @@ import { io } from 'socket.io-client'
 
 import { BattleClient, BattleError } from '../../web/client/client.js'
 import { resourcesOf, typesOf } from '../../web/client/types.mjs'
-import { Client, closeClients } from './npm-client.mjs'
+import { Client, closeClients, withoutRecord } from './npm-client.mjs'
 import { run, temporary } from './programs.mjs'
 import { PATIENT, startCluster, startServer } from './server.mjs'
 import { teamOf } from './teams.mjs'
@@ -133,7 +133,7 @@ test('refusals say what was refused and why', async () => {
 
 /** Queues both, who choose by `choose`; gives how the battle ended for each. */
 async function fight(clients, choose = (client, choices) => client.choose(choices[0])) {
-  const ends = clients.map(client => new Promise(resolve => client.on('end', resolve)))
+  const ends = clients.map(client => new Promise(resolve => client.on('end', resolve)).then(withoutRecord))
   for (const client of clients) client.on('choose', choices => choose(client, choices))
   for (const [number, client] of clients.entries()) await client.join(teamOf(number, client.playerId))
   return await within('end of the battle', Promise.all(ends))

@@ -11,6 +11,9 @@ const clients = []
 
 export const closeClients = () => clients.splice(0).forEach(client => client.close())
 
+/** Returns the part of an end that players and spectators all get. */
+export const withoutRecord = ({ record: _, ...end }) => end
+
 /** A client that records its events, and whose network the test can take away. */
 export class Client extends BattleClient {
   battles = []
@@ -35,7 +38,7 @@ export class Client extends BattleClient {
     const client = Object.assign(new Client(connect, { url, playerId, token, ...options }), { network, url })
     client.on('battle', battle => client.battles.push(battle))
     client.on('choose', choices => client.offers.push(choices))
-    client.on('end', end => client.ends.push(end))
+    client.on('end', end => client.ends.push(withoutRecord(end)))
     client.on('room', (room, why) => room || client.exits.push(why))
     clients.push(client)
     await client.connect()

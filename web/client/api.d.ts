@@ -2,7 +2,7 @@
 import type { BattleError } from './error.js';
 import type { MessageOf, OfferOf, ViewOf } from './game.js';
 import type { Tokens } from './guests.js';
-import type { Place, PrivateRoom, StateDelta } from './protocol.js';
+import type { BattleResult, Place, PrivateRoom, StateDelta } from './protocol.js';
 export type Options = {
     /**
      * The server's URL, including any path prefix, or the URLs of its nodes.
@@ -113,6 +113,10 @@ export type End = {
      * `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
      */
     reason: string;
+    /**
+     * The whole result, as the server has stored it. A spectator, or a player who was away, may not get it.
+     */
+    record?: BattleResult;
 };
 export type OwnEvents<Rules, Messages> = {
     /**
@@ -199,7 +203,7 @@ export type Offer = {
 /** @import { BattleError } from './error.js' */
 /** @import { MessageOf, OfferOf, ViewOf } from './game.js' */
 /** @import { Tokens } from './guests.js' */
-/** @import { Place, PrivateRoom, StateDelta } from './protocol.js' */
+/** @import { BattleResult, Place, PrivateRoom, StateDelta } from './protocol.js' */
 /**
  * @typedef {object} Options
  * @property {string | string[]} url The server's URL, including any path prefix, or the URLs of its nodes.
@@ -246,6 +250,7 @@ export type Offer = {
  * @property {string} reason The reason from `BATTLE_END`, `banned`, `erased`, `rules_failed`, `expired` if nobody moved for too long,
  *   `left` if the others play on without this player,
  *   `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
+ * @property {BattleResult} [record] The whole result, as the server has stored it. A spectator, or a player who was away, may not get it.
  */
 /**
  * @template Rules, Messages

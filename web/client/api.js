@@ -3,7 +3,7 @@
 /** @import { BattleError } from './error.js' */
 /** @import { MessageOf, OfferOf, ViewOf } from './game.js' */
 /** @import { Tokens } from './guests.js' */
-/** @import { Place, PrivateRoom, StateDelta } from './protocol.js' */
+/** @import { BattleResult, Place, PrivateRoom, StateDelta } from './protocol.js' */
 
 /**
  * @typedef {object} Options
@@ -55,6 +55,7 @@
  * @property {string} reason The reason from `BATTLE_END`, `banned`, `erased`, `rules_failed`, `expired` if nobody moved for too long,
  *   `left` if the others play on without this player,
  *   `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
+ * @property {BattleResult} [record] The whole result, as the server has stored it. A spectator, or a player who was away, may not get it.
  */
 
 /**

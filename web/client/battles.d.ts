@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of battles.js
 import type { End, Message } from './api.js';
-import type { ClockSnapshot, MissedMessages } from './protocol.js';
+import type { BattleResult, ClockSnapshot, MissedMessages } from './protocol.js';
 import type { State } from './state.js';
 import type { Player } from './status.js';
 export type Snapshot = {
@@ -70,13 +70,11 @@ export declare const battleEvents: {
     battleEvent(state: State, message: Omit<Message, 'sequenceId'> & {
         sequenceId?: number;
     }): State;
-    /** @param {State} state @param {{ roomId: string, reason?: string, result?: { reason: string } }} closed @param {number} now */
+    /** @param {State} state @param {{ roomId: string, reason?: string, result?: BattleResult }} closed @param {number} now */
     roomClosed(state: State, closed: {
         roomId: string;
         reason?: string;
-        result?: {
-            reason: string;
-        };
+        result?: BattleResult;
     }, now: number): State;
     /** @param {State} state @param {{ snapshots: ClockSnapshot[] }} timers @param {number} now */
     timerSnapshot(state: State, { snapshots }: {

@@ -1,7 +1,7 @@
 // The transitions of the battle that the client plays or watches: entering it, its messages and clocks, and its end.
 
 /** @import { Battle, End, Message } from './api.js' */
-/** @import { ClockSnapshot, MissedMessages } from './protocol.js' */
+/** @import { BattleResult, ClockSnapshot, MissedMessages } from './protocol.js' */
 /** @import { BattleState, State } from './state.js' */
 /** @import { Player } from './status.js' */
 
@@ -55,8 +55,13 @@ export function isRunning(state, { view, sequence, isStopped }) {
   return view !== undefined && (!isStopped || (last !== undefined && !(last.sequenceId <= sequence)))
 }
 
-/** Names a ban or an erasure, for which `BATTLE_END` has `disconnect`. @param {End} end @param {{ result?: { reason: string } }} [closed] @returns {End} */
-const withRemoval = (end, closed) => (end.reason === 'disconnect' && closed?.result ? { ...end, reason: closed.result.reason } : end)
+/**
+ * Adds the record from `roomClosed`, which also names a ban or an erasure, for which `BATTLE_END` has `disconnect`.
+ * @param {End} end @param {{ result?: BattleResult }} [closed] @returns {End}
+ */
+function withRecord(end, { result: record } = {}) {
+  return record ? { ...end, reason: end.reason === 'disconnect' ? record.reason : end.reason, record } : end
+}
 
 /** Returns the result of a battle that a sync has found to be over. @param {State} state @param {Snapshot} [snapshot] @returns {End} */
 export function missedResult(state, snapshot) {
@@ -65,7 +70,7 @@ export function missedResult(state, snapshot) {
   const failure = closed?.reason ? { winner: null, reason: closed.reason } : undefined
   const missed = goesOnInRoom(state) ? { winner: null, reason: 'left' } : { reason: 'missed' }
   const unknown = closed && snapshot.view === undefined ? aborted() : missed
-  return withRemoval(bufferedEnd(state)?.data ?? state.battle.result ?? failure ?? resultInRoom(state) ?? unknown, closed)
+  return withRecord(bufferedEnd(state)?.data ?? state.battle.result ?? failure ?? resultInRoom(state) ?? unknown, closed)
 }
 
 /** Makes this the current battle. @param {State} state @param {Battle} battle @param {BattleState['phase']} phase */
@@ -255,12 +260,12 @@ export const battleEvents = {
     return endedEarlier ? update(next, 'battle', { phase: 'ended', result: data }) : next
   },
 
-  /** @param {State} state @param {{ roomId: string, reason?: string, result?: { reason: string } }} closed @param {number} now */
+  /** @param {State} state @param {{ roomId: string, reason?: string, result?: BattleResult }} closed @param {number} now */
   roomClosed(state, closed, now) {
     const [{ roomId, reason }, { phase, result }, id] = [closed, state.battle, activeBattle(state)?.id]
-    const end = (/** @type {End} */ result) => battleTransitions.ended(state, { result }, now)
+    const end = (/** @type {End} */ result) => battleTransitions.ended(state, { result: withRecord(result, closed) }, now)
     if (id && id !== roomId) return state
-    if (phase === 'ending' && result) return end(withRemoval(result, closed))
+    if (phase === 'ending' && result) return end(result)
     if (reason === 'vacated') return isFighting(state) ? battleTransitions.vacated(state) : state
     if (reason && (!state.sync || isWatching(state))) return end({ winner: null, reason })
     if (state.sync && !isWatching(state)) return resync(state, { roomClosed: closed })

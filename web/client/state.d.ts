@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of state.js
 import type { Battle, Clock, End, Message, Offer } from './api.js';
-import type { ClockSnapshot, MissedMessages, PrivateRoom } from './protocol.js';
+import type { BattleResult, ClockSnapshot, MissedMessages, PrivateRoom } from './protocol.js';
 import type { Closed, Player, Status } from './status.js';
 export type State = {
     playerId: string;
@@ -41,9 +41,7 @@ export type Sync = {
     attempt: {
         roomClosed?: {
             reason?: string;
-            result?: {
-                reason: string;
-            };
+            result?: BattleResult;
         };
     };
     /**
@@ -226,7 +224,7 @@ export type CorrespondenceSeat = {
  */
 /**
  * @typedef {object} Sync
- * @property {{ roomClosed?: { reason?: string, result?: { reason: string } } }} attempt Replacing it restarts the fetch.
+ * @property {{ roomClosed?: { reason?: string, result?: BattleResult } }} attempt Replacing it restarts the fetch.
  * @property {Message[]} buffer The battle messages that have arrived meanwhile.
  */
 /**

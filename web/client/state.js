@@ -1,7 +1,7 @@
 // The client's whole state, and the questions that are asked of it. It is never mutated: reducer.js computes the next one.
 
 /** @import { Battle, Clock, End, Message, Offer } from './api.js' */
-/** @import { ClockSnapshot, MissedMessages, PrivateRoom } from './protocol.js' */
+/** @import { BattleResult, ClockSnapshot, MissedMessages, PrivateRoom } from './protocol.js' */
 /** @import { Closed, Player, Status } from './status.js' */
 
 import { NONE } from './status.js'
@@ -27,7 +27,7 @@ import { NONE } from './status.js'
 
 /**
  * @typedef {object} Sync
- * @property {{ roomClosed?: { reason?: string, result?: { reason: string } } }} attempt Replacing it restarts the fetch.
+ * @property {{ roomClosed?: { reason?: string, result?: BattleResult } }} attempt Replacing it restarts the fetch.
  * @property {Message[]} buffer The battle messages that have arrived meanwhile.
  */
 

@@ -9,7 +9,7 @@ import { runInNewContext } from 'node:vm'
 
 import { buildSync } from 'esbuild'
 
-import { Client, closeClients } from '../npm-client.mjs'
+import { Client, closeClients, withoutRecord } from '../npm-client.mjs'
 import { PATIENT, serverv2, startServer, UNLIMITED } from '../server.mjs'
 import { until } from '../wait.mjs'
 import { built, pair, project, sourceOf } from './boardgame-io/projects.mjs'
@@ -165,7 +165,7 @@ test('a gameover without a winner ends the battle unrated, with a whole report t
   await bob.chooseOptional({ chat: 'psst' })
   await until('the chat and a prompt', () => ann.status.view.chatMessages.length > 0 && ann.status.choices.length > 0)
   await ann.choose({ action: 'moves.stop', args: '[]' })
-  assert.deepEqual(await until('the result', () => bob.status.result), { winner: null, reason: 'undecided' })
+  assert.deepEqual(withoutRecord(await until('the result', () => bob.status.result)), { winner: null, reason: 'undecided' })
   assert.equal(bob.status.view.ctx.gameover, 'white')
   const data = path => fetch(`${url}/api/v1${path}`).then(it => it.json()).then(body => body.data ?? body)
   const [{ id }] = await until('the report', async () => (await data('/battles')).filter(it => it.end_reason === 'undecided').length > 0 && (await data('/battles')))

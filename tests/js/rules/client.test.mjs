@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
-import { Client, closeClients } from '../npm-client.mjs'
+import { Client, closeClients, withoutRecord } from '../npm-client.mjs'
 import { run } from '../programs.mjs'
 import { PATIENT, startServer, writePack } from '../server.mjs'
 import { within } from '../wait.mjs'
@@ -43,7 +43,7 @@ after(() => fingers?.stop())
 /** Plays a battle of fingers: the two do this whenever they are asked. Gives them, and how it ended for each. */
 async function play(acts, { url = fingers.url, tap } = {}) {
   const players = [await Client.create(url, { tap }), await Client.create(url)]
-  const ends = players.map(player => new Promise(resolve => player.on('end', resolve)))
+  const ends = players.map(player => new Promise(resolve => player.on('end', resolve)).then(withoutRecord))
   for (const [seat, player] of players.entries()) {
     player.asked = 0
     player.on('choose', choices => acts[seat](player, choices, (player.asked += 1)))
