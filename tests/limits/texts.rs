@@ -9,8 +9,8 @@ use serverv2_machine::limits::{
     PRIVATE_ROOM_LOCK_BYTES_MAX, RULE_SET_ID_LEN_MAX, SELECTION_BYTES_MAX, SESSION_ID_LEN_MAX,
     TEAM_BYTES_MAX,
 };
-use serverv2_node::rest::auth::CHOSEN_NAME_UNITS_MAX;
 use serverv2_node::rest::idempotency::QUOTED_LEN_MAX;
+use serverv2_service::accounts::CHOSEN_NAME_UNITS_MAX;
 use serverv2_stores::credentials::tokens::TOKEN_LEN_MAX;
 
 use super::{LimitRow, bytes, characters, count};

@@ -141,6 +141,26 @@ fn battle_host_sees_games_only_through_the_engine_interface() {
 }
 
 #[test]
+fn routes_leave_proposals_to_the_use_cases() {
+    let mut dirs = ["rest", "operator"].map(|it| root().join("crates/node/src").join(it)).to_vec();
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(dir).expect("list a directory") {
+            let path = entry.expect("list a directory").path();
+            if path.file_stem().is_some_and(|it| it == "tests") {
+                continue;
+            }
+            if path.is_dir() {
+                dirs.push(path);
+                continue;
+            }
+            let text = code(&fs::read_to_string(&path).expect("read a source file"));
+            let proposes = text.contains(".propose(") || text.contains(".submit");
+            assert!(!proposes, "{} proposes a command: call a method of `Service`", path.display());
+        }
+    }
+}
+
+#[test]
 fn web_modules_have_no_import_cycles() {
     let imports = web_sources().into_iter().map(|source| {
         let dir = source.path.rsplit_once('/').map_or("", |(dir, _)| dir);

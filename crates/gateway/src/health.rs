@@ -4,6 +4,7 @@ mod agreement;
 pub mod backups;
 pub(crate) mod checks;
 pub mod condition;
+pub mod guests;
 mod readiness;
 pub(crate) mod stats;
 

@@ -2,7 +2,6 @@
 //! `serverv2_service`. Start reading at [`socketio`].
 
 pub mod announce;
-pub mod auth;
 pub mod health;
 pub mod net;
 pub mod secret_id;

@@ -13,11 +13,11 @@ pub mod heartbeat;
 pub mod inbox;
 pub mod interceptor;
 mod matchmaking;
+mod mount;
 mod polling_utf8;
 pub mod private_rooms;
 mod receive;
 mod replay_stream;
-mod service;
 mod settings;
 mod state;
 mod transport;
@@ -31,8 +31,6 @@ use serverv2_base::events::Event;
 use serverv2_battle::host::EmitBatcher;
 use serverv2_machine::{KeyScope, Reply, ScopedKey};
 use serverv2_service::{Error, Request, Responder as _, Service};
-use serverv2_stores::credentials::TokenKeys;
-use serverv2_stores::redis::blacklist::Blacklist;
 use tokio::sync::Semaphore;
 use tracing::debug;
 
@@ -45,7 +43,7 @@ use self::heartbeat::Heartbeat;
 use self::inbox::{InboundEvent, RawEvent};
 pub use self::settings::GatewaySettings;
 use crate::announce::Announcer;
-use crate::auth::guests::RecentGuests;
+use crate::health::guests::RecentGuests;
 use crate::sockets::counters::SocketCounters;
 use crate::sockets::disconnector::{Disconnector, PollingCloseQueue};
 use crate::sockets::rate_limiter::RateLimiters;
@@ -57,10 +55,6 @@ use crate::sockets::wire::AckError;
 /// The Socket.IO gateway of a node.
 pub struct Gateway {
     service: Arc<Service>,
-    /// Keys for verifying tokens.
-    tokens: Arc<TokenKeys>,
-    /// Tokens revoked by other services, if Redis is configured.
-    blacklist: Option<Arc<Blacklist>>,
     settings: GatewaySettings,
     /// Limits the number of sockets. Each holds a permit until its `CloseSession` is in the Raft log.
     socket_permits: Arc<Semaphore>,
@@ -89,12 +83,7 @@ pub fn emit_batcher() -> EmitBatcher {
 
 impl Gateway {
     /// Starts the gateway and its heartbeat.
-    pub fn start(
-        service: Arc<Service>,
-        tokens: Arc<TokenKeys>,
-        blacklist: Option<Arc<Blacklist>>,
-        settings: GatewaySettings,
-    ) -> Arc<Self> {
+    pub fn start(service: Arc<Service>, settings: GatewaySettings) -> Arc<Self> {
         let (counters, heartbeat) = (Arc::<SocketCounters>::default(), Arc::<Heartbeat>::default());
         tokio::spawn(heartbeat::beat(Arc::downgrade(&heartbeat), service.cluster.clone()));
         let (disconnector, to_close) = Disconnector::new(counters.clone());
@@ -103,8 +92,6 @@ impl Gateway {
             RateLimiters::new(settings.player_rate, settings.address_rate, event_rates);
         Arc::new(Self {
             service,
-            tokens,
-            blacklist,
             socket_permits: Arc::new(Semaphore::new(settings.sockets_max)),
             settings,
             disconnector,

@@ -23,9 +23,8 @@ use serverv2_service::Service;
 use serverv2_service::erasure::LocalNode;
 use serverv2_stores::accounts::Accounts;
 use serverv2_stores::accounts::open_guests::OpenGuests;
-use serverv2_stores::credentials::{CodeKey, TokenKeys};
+use serverv2_stores::credentials::TokenKeys;
 use serverv2_stores::redis::Redis;
-use serverv2_stores::redis::blacklist::Blacklist;
 use serverv2_stores::redis::mirror::Mirror;
 use serverv2_stores::reports::LocalReports;
 
@@ -76,14 +75,10 @@ pub struct Components {
     pub accounts: Arc<dyn Accounts>,
     /// Counts the guests who have only a public id.
     pub open_guests: Arc<OpenGuests>,
-    /// Key for hashing verification codes.
-    pub codes: Arc<CodeKey>,
     /// Sends emails.
     pub mailer: Mailer,
     /// The Redis client, if Redis is configured.
     pub redis: Option<Redis>,
-    /// The token blacklist shared with other services.
-    pub blacklist: Option<Arc<Blacklist>>,
     /// The copy of rooms, the queue and connections in Redis, for other services.
     pub mirror: Option<Arc<Mirror>>,
     /// This node's entry in the Redis service registry.

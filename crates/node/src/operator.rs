@@ -7,14 +7,12 @@
 
 use std::sync::Arc;
 
-use axum::extract::rejection::{JsonRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
-use axum::response::Response;
+use axum::extract::State;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
-use serverv2_service::explanation::Explained;
 
+use self::extract::{Acting, Body, Params};
 use crate::app::App;
 pub(crate) use crate::app::Operator;
 use crate::history::HistoryResponse;
@@ -25,6 +23,7 @@ mod battles;
 pub mod console_tokens;
 mod erasures;
 mod error;
+mod extract;
 mod history;
 mod overview;
 mod players;
@@ -58,39 +57,42 @@ pub struct OperatorState {
 
 type JsonResult<T> = Result<Json<T>, OperatorError>;
 
+/// The answer to an action.
+type Action = JsonResult<ActionResult>;
+
 /// Returns the read-only routes.
 pub(crate) fn query_routes(state: OperatorState) -> Router {
     Router::new()
-        .route("/v1/overview", get(get_overview))
+        .route("/v1/overview", get(overview::build))
         .route("/v1/history", get(get_history))
-        .route("/v1/queue", get(get_queue))
-        .route("/v1/queue/{player}", get(explain))
-        .route("/v1/rooms", get(list_rooms))
-        .route("/v1/rooms/{id}", get(get_room))
-        .route("/v1/players", get(list_players))
-        .route("/v1/players/{id}", get(get_player))
-        .route("/v1/bans", get(list_bans))
-        .route("/v1/battles", get(list_battles))
-        .route("/v1/battles/{id}", get(get_battle))
-        .with_state(state)
+        .route("/v1/queue", get(queue::list))
+        .route("/v1/queue/{player}", get(queue::explain))
+        .route("/v1/rooms", get(rooms::list))
+        .route("/v1/rooms/{id}", get(rooms::details))
+        .route("/v1/players", get(players::list))
+        .route("/v1/players/{id}", get(players::details))
+        .route("/v1/bans", get(bans::list))
+        .route("/v1/battles", get(battles::list))
+        .route("/v1/battles/{id}", get(battles::details))
+        .with_state(state.app)
 }
 
 /// Returns the routes that perform actions. Each request must have an [`Operator`] extension.
 pub(crate) fn action_routes(state: OperatorState) -> Router {
     Router::new()
-        .route("/v1/leader", post(transfer))
-        .route("/v1/nodes/{id}/drain", post(drain))
-        .route("/v1/players/{id}/kick", post(kick))
-        .route("/v1/players/{id}/block", post(block))
-        .route("/v1/players/{id}/unblock", post(unblock))
-        .route("/v1/players/{id}/unbind", post(unbind))
-        .route("/v1/players/{id}/data", get(export_data))
-        .route("/v1/players/{id}/erase", post(erase))
-        .route("/v1/bans/put", post(ban))
-        .route("/v1/bans/lift", post(lift_ban))
-        .route("/v1/rooms/{id}/close", post(close))
-        .route("/v1/announce", post(announce))
-        .with_state(state)
+        .route("/v1/leader", post(actions::transfer))
+        .route("/v1/nodes/{id}/drain", post(actions::drain))
+        .route("/v1/players/{id}/kick", post(actions::kick))
+        .route("/v1/players/{id}/block", post(actions::block::<true>))
+        .route("/v1/players/{id}/unblock", post(actions::block::<false>))
+        .route("/v1/players/{id}/unbind", post(actions::unbind))
+        .route("/v1/players/{id}/data", get(actions::export_data))
+        .route("/v1/players/{id}/erase", post(actions::erase))
+        .route("/v1/bans/put", post(bans::put))
+        .route("/v1/bans/lift", post(bans::lift))
+        .route("/v1/rooms/{id}/close", post(actions::close))
+        .route("/v1/announce", post(actions::announce))
+        .with_state(state.app)
 }
 
 /// Query parameters for filtering and paging.
@@ -116,188 +118,13 @@ impl ListQuery {
     }
 }
 
-fn parse_query<T>(query: Result<Query<T>, QueryRejection>) -> Result<T, OperatorError> {
-    query.map(|Query(params)| params).map_err(|error| invalid(error.body_text()))
-}
-
-fn parse_body<T>(body: Result<Json<T>, JsonRejection>) -> Result<T, OperatorError> {
-    body.map(|Json(body)| body).map_err(|error| invalid(error.body_text()))
-}
-
 fn invalid(message: String) -> OperatorError {
     OperatorError::new("VALIDATION_ERROR", message).with_status(axum::http::StatusCode::BAD_REQUEST)
 }
 
-async fn get_overview(State(state): State<OperatorState>) -> Json<overview::Overview> {
-    Json(overview::build(&state.app).await)
-}
-
 async fn get_history(
-    State(state): State<OperatorState>,
-    params: Result<Query<ListQuery>, QueryRejection>,
-) -> JsonResult<HistoryResponse> {
-    Ok(Json(state.app.history.since(parse_query(params)?.since).await))
-}
-
-async fn get_queue(State(state): State<OperatorState>) -> JsonResult<QueueList> {
-    Ok(Json(queue::list(&state.app).await))
-}
-
-async fn explain(
-    State(state): State<OperatorState>,
-    Path(player): Path<String>,
-) -> JsonResult<Explained> {
-    queue::explain(&state.app, &player).await.map(Json)
-}
-
-async fn list_rooms(
-    State(state): State<OperatorState>,
-    params: Result<Query<ListQuery>, QueryRejection>,
-) -> JsonResult<RoomList> {
-    Ok(Json(rooms::list(&state.app, &parse_query(params)?)?))
-}
-
-async fn get_room(
-    State(state): State<OperatorState>,
-    Path(id): Path<String>,
-    params: Result<Query<ListQuery>, QueryRejection>,
-) -> JsonResult<rooms::RoomDetails> {
-    rooms::details(&state.app, &id, parse_query(params)?.from).await.map(Json)
-}
-
-async fn list_players(
-    State(state): State<OperatorState>,
-    params: Result<Query<ListQuery>, QueryRejection>,
-) -> JsonResult<PlayerList> {
-    players::list(&state.app, &parse_query(params)?).await.map(Json)
-}
-
-async fn get_player(
-    State(state): State<OperatorState>,
-    Path(id): Path<String>,
-) -> JsonResult<PlayerDetails> {
-    players::details(&state.app, &id).await.map(Json)
-}
-
-async fn list_bans(
-    State(state): State<OperatorState>,
-    after: Result<Query<BanSubject>, QueryRejection>,
-) -> JsonResult<serverv2_service::bans::Bans> {
-    bans::list(&state.app, &parse_query(after)?).await.map(Json)
-}
-
-async fn list_battles(
-    State(state): State<OperatorState>,
-    params: Result<Query<ListQuery>, QueryRejection>,
-) -> JsonResult<BattleList> {
-    battles::list(&state.app, &parse_query(params)?).await.map(Json)
-}
-
-async fn get_battle(
-    State(state): State<OperatorState>,
-    Path(id): Path<String>,
-) -> JsonResult<battles::BattleDetails> {
-    battles::details(&state.app, &id).await.map(Json)
-}
-
-async fn transfer(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    to: Result<Json<actions::NewLeader>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    actions::transfer(&state, &operator, parse_body(to)?.to).await.map(Json)
-}
-
-async fn drain(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    Path(node): Path<u64>,
-) -> JsonResult<ActionResult> {
-    actions::drain(&state, &operator, node).await.map(Json)
-}
-
-async fn kick(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    Path(player): Path<String>,
-    body: axum::body::Bytes,
-) -> JsonResult<ActionResult> {
-    // The body is optional.
-    let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
-    let reason = body["reason"].as_str().unwrap_or_default();
-    actions::kick(&state, &operator, &player, reason).await.map(Json)
-}
-
-async fn block(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    Path(player): Path<String>,
-    body: Result<Json<OtherPlayer>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    actions::block(&state, &operator, &player, &parse_body(body)?, true).await.map(Json)
-}
-
-async fn unblock(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    Path(player): Path<String>,
-    body: Result<Json<OtherPlayer>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    actions::block(&state, &operator, &player, &parse_body(body)?, false).await.map(Json)
-}
-
-async fn unbind(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    Path(player): Path<String>,
-) -> JsonResult<ActionResult> {
-    actions::unbind(&state, &operator, &player).await.map(Json)
-}
-
-async fn export_data(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    Path(player): Path<String>,
-) -> Result<Response, OperatorError> {
-    actions::export_data(&state, &operator, &player).await
-}
-
-async fn erase(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    Path(player): Path<String>,
-) -> JsonResult<actions::EraseResult> {
-    actions::erase(&state, &operator, &player).await.map(Json)
-}
-
-async fn ban(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    params: Result<Json<PutBanRequest>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    bans::put(&state, &operator, parse_body(params)?).await.map(Json)
-}
-
-async fn lift_ban(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    body: Result<Json<BanSubject>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    bans::lift(&state, &operator, &parse_body(body)?).await.map(Json)
-}
-
-async fn close(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    Path(room): Path<String>,
-) -> JsonResult<ActionResult> {
-    actions::close(&state, &operator, &room).await.map(Json)
-}
-
-async fn announce(
-    State(state): State<OperatorState>,
-    Extension(operator): Extension<Operator>,
-    body: Result<Json<actions::AnnounceRequest>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    actions::announce(&state, &operator, parse_body(body)?).await.map(Json)
+    State(app): State<Arc<App>>,
+    Params(params): Params<ListQuery>,
+) -> Json<HistoryResponse> {
+    Json(app.history.since(params.since).await)
 }

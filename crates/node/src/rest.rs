@@ -18,7 +18,7 @@ use utoipa_axum::routes;
 
 mod announce;
 mod assign;
-pub mod auth;
+mod auth;
 pub mod backend;
 mod bans;
 mod blocks;

@@ -11,7 +11,7 @@ pub mod telemetry;
 #[cfg(test)]
 mod tests;
 
-pub use prepare::{Prepared, UnusableSettings, prepare};
+pub use prepare::{Prepared, UnusableSettings, check, prepare};
 pub use services::check_services;
 pub(crate) use services::node_data;
 #[cfg(test)]

@@ -11,10 +11,11 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
-use serverv2_machine::{Player, Records, RevokeToken, TokenId, has_secret_id, is_protected};
+use serverv2_machine::{Player, Records, TokenId, has_secret_id, is_protected};
 use serverv2_raft::{Cluster, STALENESS_MAX, log_limited};
-use serverv2_stores::credentials::{Claims, TokenKeys};
-use serverv2_stores::redis::blacklist::Blacklist;
+use serverv2_stores::credentials::Claims;
+
+use crate::Service;
 
 /// Reason for rejecting a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,59 +28,42 @@ pub enum TokenRejection {
     Stale,
 }
 
-/// Validates an access token and returns its claims.
-fn accept(keys: &TokenKeys, cluster: &Cluster, text: &str) -> Result<Claims, TokenRejection> {
-    let claims = keys.access(text, random::wall_ms()).map_err(|_| TokenRejection::Invalid)?;
-    if is_login_ended(cluster, &claims) {
-        return Err(TokenRejection::Revoked);
-    }
-    check_still_valid(cluster, claims.token)?;
-    Ok(claims)
-}
-
-/// Whether a token is from before the end of all its player's logins.
-fn is_login_ended(cluster: &Cluster, claims: &Claims) -> bool {
-    let token = (claims.token, claims.issued_s);
-    cluster.read(|machine, records| machine.is_login_ended(records, claims.player, token)).value
-}
-
-/// Like `accept`, but also checks the blacklist shared with other services. If this node's state is stale, waits
-/// briefly for it to become fresh and retries once.
-pub async fn accept_shared(
-    keys: &TokenKeys,
-    cluster: &Cluster,
-    blacklist: Option<&Blacklist>,
-    text: &str,
-) -> Result<Claims, TokenRejection> {
-    let attempt = || try_accept_shared(keys, cluster, blacklist, text);
-    match attempt().await {
-        Err(TokenRejection::Stale) if cluster.wait_until_fresh().await => attempt().await,
-        result => result,
-    }
-}
-
-/// A single attempt of `accept_shared`. Proposes revocations found in the blacklist to the Raft log.
-async fn try_accept_shared(
-    keys: &TokenKeys,
-    cluster: &Cluster,
-    blacklist: Option<&Blacklist>,
-    text: &str,
-) -> Result<Claims, TokenRejection> {
-    let claims = accept(keys, cluster, text)?;
-    let Some(blacklist) = blacklist else { return Ok(claims) };
-    if !blacklist.contains(claims.token).await {
-        // The blacklist lookup may have been slow, so check again.
-        check_still_valid(cluster, claims.token)?;
-        return Ok(claims);
-    }
-    let revoke = RevokeToken { token: claims.token, remaining_ms: claims.remaining_ms };
-    match cluster.propose(revoke, None).await {
-        Ok(_) => tracing::info!(player.id = %claims.player, "token was revoked by another service"),
-        Err(error) => {
-            log_limited!(warn, error; %error, "failed to commit a token revocation made by another service");
+impl Service {
+    /// Validates an access token, also against the blacklist shared with other services, and returns its claims. If this
+    /// node's state is stale, waits briefly for it to become fresh and retries once.
+    pub async fn accept_token(&self, text: &str) -> Result<Claims, TokenRejection> {
+        match self.try_accept(text).await {
+            Err(TokenRejection::Stale) if self.cluster.wait_until_fresh().await => {
+                self.try_accept(text).await
+            }
+            result => result,
         }
     }
-    Err(TokenRejection::Revoked)
+
+    /// A single attempt of `accept_token`. Proposes revocations found in the blacklist to the Raft log.
+    async fn try_accept(&self, text: &str) -> Result<Claims, TokenRejection> {
+        let claims =
+            self.tokens.access(text, random::wall_ms()).or(Err(TokenRejection::Invalid))?;
+        let (cluster, token) = (&self.cluster, (claims.token, claims.issued_s));
+        if cluster.read(|it, records| it.is_login_ended(records, claims.player, token)).value {
+            return Err(TokenRejection::Revoked);
+        }
+        check_still_valid(cluster, claims.token)?;
+        let Some(blacklist) = &self.blacklist else { return Ok(claims) };
+        if !blacklist.contains(claims.token).await {
+            // The blacklist lookup may have been slow, so check again.
+            return check_still_valid(cluster, claims.token).map(|()| claims);
+        }
+        match self.revoke(claims.token, claims.remaining_ms).await {
+            Ok(()) => {
+                tracing::info!(player.id = %claims.player, "token was revoked by another service")
+            }
+            Err(error) => {
+                log_limited!(warn, error; %error, "failed to commit a token revocation made by another service");
+            }
+        }
+        Err(TokenRejection::Revoked)
+    }
 }
 
 /// Rechecks an accepted token. Call this if time has passed since it was validated.
@@ -91,7 +75,7 @@ pub fn check_still_valid(cluster: &Cluster, token: TokenId) -> Result<(), TokenR
 }
 
 /// Whether this node's state is fresh enough to include every acknowledged revocation. A logout is only acknowledged
-/// after more than the maximum staleness has elapsed (see `crates/node/src/rest/tokens.rs`).
+/// after more than the maximum staleness has elapsed (see `accounts/tokens.rs`).
 pub fn is_fresh(cluster: &Cluster) -> bool {
     cluster.staleness().is_some_and(|age| age < STALENESS_MAX)
 }

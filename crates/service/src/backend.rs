@@ -1,4 +1,5 @@
-//! What a studio's backend and operators do with battles: start one between named players, read its status, and abort it.
+//! What a studio's backend and operators do with battles: start one between named players, read its status, add time, and
+//! abort it. They also send failed webhooks again, or discard them.
 
 use std::time::Duration;
 
@@ -6,8 +7,9 @@ use serde_json::Value as Json;
 use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_battle::replica::Replica;
 use serverv2_machine::{
-    AbortBattle, AssignedSeat, Assignment, AssignmentsView, Checkpoint, LogTime, Player, PlayerId,
-    PrivateRoomRejection, Rejection, RoomId, RuleSetChoice, SeatRange, Seats, StartBattle, Started,
+    AbortBattle, AddTime, AssignedSeat, Assignment, AssignmentsView, ChangeWebhooks, Checkpoint,
+    LogTime, Player, PlayerId, PrivateRoomRejection, Rejection, RoomId, RuleSetChoice, ScopedKey,
+    SeatRange, Seats, SetHoliday, StartBattle, Started, WebhookChange, WebhooksView,
 };
 use serverv2_raft::ProposeError;
 use serverv2_stores::accounts::StoreError;
@@ -214,6 +216,47 @@ impl Service {
             }
         }
         Err(AbortError::Overtaken)
+    }
+
+    /// Adds time to the clocks of a battle's players.
+    pub async fn add_time(
+        &self,
+        time: AddTime,
+        key: Option<ScopedKey>,
+    ) -> Result<(), ProposeError> {
+        self.load_battle(time.room).await;
+        self.cluster.propose(time, key).await.map(drop)
+    }
+
+    /// Pauses a player's correspondence clocks for this long, or resumes them with 0. Returns the number of battles affected.
+    pub async fn set_holiday(&self, player: PlayerId, ms: u64) -> Result<u32, ProposeError> {
+        Ok(self.cluster.propose(SetHoliday { player, ms }, None).await?.reply.affected)
+    }
+
+    /// Applies a change to all failed webhooks in an inclusive range, and returns their number.
+    pub async fn change_failed_webhooks(
+        &self,
+        (from, to): (u64, u64),
+        change: fn(u64, u64) -> WebhookChange,
+    ) -> Result<u32, ProposeError> {
+        let (mut next, mut count) = (Some(from), 0);
+        while let Some(from) = next.filter(|from| *from <= to) {
+            let command = ChangeWebhooks { change: change(from, to) };
+            let swept = self.cluster.propose(command, None).await?.reply;
+            (next, count) = (swept.next, count + swept.affected);
+        }
+        Ok(count)
+    }
+
+    /// Resumes the delivery of webhooks to a receiver that was gone. Returns whether it was.
+    pub async fn resume_webhooks(&self) -> Result<bool, ProposeError> {
+        let was_gone = self.cluster.read(|_, it| WebhooksView::new(it).gone().is_some()).value;
+        if was_gone {
+            self.cluster
+                .propose(ChangeWebhooks { change: WebhookChange::Gone(None) }, None)
+                .await?;
+        }
+        Ok(was_gone)
     }
 
     /// Returns the status of a battle in memory, from this node's replica, from the owner's, or else from a replay.

@@ -16,9 +16,11 @@ use serverv2_raft::{Cluster, ProposeError};
 use serverv2_stores::accounts::Accounts;
 use utoipa::ToSchema;
 
+use crate::accounts::AccountError;
+
 /// Minimum prefix length of a banned network, for IPv4 and IPv6. A wider network would cover a huge region and is
 /// probably a mistake.
-const PREFIX_BITS_MIN: (u8, u8) = (8, 16);
+pub const PREFIX_BITS_MIN: (u8, u8) = (8, 16);
 /// Maximum duration of a temporary ban. Use a permanent ban for anything longer.
 pub const BAN_DURATION_MAX: Duration = Duration::from_secs(100 * 365 * 86_400);
 
@@ -69,43 +71,17 @@ async fn active(cluster: &Cluster, target: BanTarget) -> Result<Option<Ban>, Pro
     Ok(read.await?.value)
 }
 
-/// Error returned when a ban is not applied.
-#[derive(Debug, thiserror::Error)]
-pub enum BanError {
-    /// The network is too large.
-    #[error("{0} is too wide: the prefix must be at least /{a} for IPv4 and /{b} for IPv6", a = PREFIX_BITS_MIN.0, b = PREFIX_BITS_MIN.1)]
-    TooWide(Network),
-    /// The reason or the issuer's name is too long.
-    #[error("the reason is too long: at most {BAN_TEXT_BYTES_MAX} bytes")]
-    TooLong,
-    /// The Raft proposal failed.
-    #[error(transparent)]
-    Proposal(#[from] ProposeError),
-}
-
-impl BanError {
-    /// Returns the machine-readable error code.
-    pub fn code(&self) -> &'static str {
-        match self {
-            Self::TooWide(_) => "NETWORK_TOO_WIDE",
-            Self::TooLong => "REASON_TOO_LONG",
-            Self::Proposal(ProposeError::Rejected(rejection)) => rejection.code(),
-            Self::Proposal(_) => "CLUSTER_UNAVAILABLE",
-        }
-    }
-}
-
 /// Bans a player or network. Returns the number of sessions closed.
-pub async fn put(cluster: &Cluster, ban_request: BanRequest) -> Result<u32, BanError> {
+pub async fn put(cluster: &Cluster, ban_request: BanRequest) -> Result<u32, AccountError> {
     let BanRequest { target, duration, reason, by } = ban_request;
     if let BanTarget::Network(network) = target {
         let (is_ipv4, bits) = network.family_and_prefix();
         if bits < if is_ipv4 { PREFIX_BITS_MIN.0 } else { PREFIX_BITS_MIN.1 } {
-            return Err(BanError::TooWide(network));
+            return Err(AccountError::TooWide(network));
         }
     }
     if reason.len() > BAN_TEXT_BYTES_MAX || by.len() > BAN_TEXT_BYTES_MAX {
-        return Err(BanError::TooLong);
+        return Err(AccountError::ReasonTooLong);
     }
     let until = duration.map(expiry);
     let ban = PutBan { target, until, reason: reason.into(), by: by.into() };

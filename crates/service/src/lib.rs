@@ -8,6 +8,7 @@
 //! the effects of the Raft log, and [`Responder`], through which a request is answered in order with those effects.
 
 pub mod access;
+pub mod accounts;
 pub mod backend;
 pub mod bans;
 pub mod battle;
@@ -38,7 +39,7 @@ use serverv2_battle::host::{BattleHost, EmitBatcher};
 use serverv2_config::Settings;
 use serverv2_raft::{Cluster, EffectFeed};
 use serverv2_stores::accounts::Accounts;
-use serverv2_stores::credentials::CodeKey;
+use serverv2_stores::credentials::{CodeKey, TokenKeys};
 use serverv2_stores::redis::blacklist::Blacklist;
 use serverv2_stores::redis::mirror::DirtySet;
 use serverv2_stores::reports::LocalReports;
@@ -69,6 +70,8 @@ pub struct Service {
     engines: Engines,
     reports: Arc<LocalReports>,
     codes: Arc<CodeKey>,
+    tokens: Arc<TokenKeys>,
+    blacklist: Option<Arc<Blacklist>>,
     acks: Acks,
     /// Players who did not reconnect to their battle in time, and players who did.
     reconnects: [AtomicU64; 2],
@@ -86,8 +89,10 @@ pub struct Stores {
     pub accounts: Arc<dyn Accounts>,
     /// Battle reports and ratings.
     pub reports: Arc<LocalReports>,
-    /// Key for hashing the passwords of private rooms.
+    /// Key for hashing the passwords of private rooms, and for deriving secret ids.
     pub codes: Arc<CodeKey>,
+    /// Verifies tokens.
+    pub tokens: Arc<TokenKeys>,
     /// Revocations by other services, if Redis is configured.
     pub blacklist: Option<Arc<Blacklist>>,
     /// Records changes for the Redis mirror.
@@ -104,7 +109,7 @@ impl Service {
         batcher: &EmitBatcher,
         settings: Settings,
     ) -> std::io::Result<Arc<Self>> {
-        let Stores { accounts, reports, codes, blacklist, mirror_changes } = stores;
+        let Stores { accounts, reports, codes, tokens, blacklist, mirror_changes } = stores;
         let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, batcher)?);
         let (delivered_sender, delivered) = watch::channel(0);
         let public_delay = settings.public_battles.then_some(settings.spectator_delay);
@@ -119,6 +124,8 @@ impl Service {
             engines,
             reports,
             codes,
+            tokens,
+            blacklist: blacklist.clone(),
             acks: Acks::default(),
             reconnects: Default::default(),
             stopping: AtomicBool::new(false),

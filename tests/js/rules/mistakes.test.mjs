@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { Client, closeClients } from '../npm-client.mjs'
-import { temporary } from '../programs.mjs'
+import { launch, temporary } from '../programs.mjs'
 import { Node, PATIENT, startServer, writePack } from '../server.mjs'
 import { until } from '../wait.mjs'
 
@@ -49,7 +49,10 @@ test('a new node does not start with an unknown value of an export, and one with
   await assert.rejects(nodeIn(temporary()).start(), /`turns` must be/)
   const node = await nodeIn(dir).start()
   t.after(() => node.terminate())
-  assert.match(node.lines('has a mistake').join(), /turns. must be/)
+  assert.deepEqual(node.lines('has a mistake'), [])
+  const check = launch([process.env.SERVERV2_BIN, 'config', 'check', '--data-dir', dir], { env: node.env })
+  assert.equal(await check.ended, 0)
+  assert.match(check.tail, /has a mistake.*turns. must be/)
   await assert.rejects(node.cli('cluster', 'activate-pack', 'words'), /`turns` must be/)
 })
 

@@ -11,7 +11,7 @@ use serverv2_config::{GuestAuth, Secret, Settings};
 use serverv2_machine::NodeId;
 use serverv2_stores::credentials::CodeKey;
 
-use crate::auth::guests::PerGuestKind;
+use crate::health::guests::PerGuestKind;
 
 /// The keyed fingerprints of a node's settings, and its standing among the other nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

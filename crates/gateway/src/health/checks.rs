@@ -1,7 +1,7 @@
 //! Exchanges each node's disk space and the fingerprints of its settings, and acts on them.
 //!
 //! Each node polls the other live nodes, outside the Raft log. A node's last report counts until it is marked dead, so
-//! a late reply changes nothing. An older version sends none, and is left out.
+//! a late reply changes nothing. A node that has sent none is left out.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use serverv2_raft::{Cluster, DiskSpace};
 
 use super::LocalReadiness;
 use super::agreement::{self, NodeSetup, Setups};
-use crate::auth::guests::RecentGuests;
+use crate::health::guests::RecentGuests;
 
 /// Type byte of a request for a node's report.
 pub(crate) const REQUEST: u8 = b's';

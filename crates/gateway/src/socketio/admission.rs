@@ -146,13 +146,7 @@ impl Gateway {
             );
         let token = if needs_token {
             let text = text.ok_or(HandshakeError::TokenRequired)?;
-            let claims = access::accept_shared(
-                &self.tokens,
-                &self.service.cluster,
-                self.blacklist.as_deref(),
-                &text,
-            )
-            .await?;
+            let claims = self.service.accept_token(&text).await?;
             if claims.player != player {
                 return Err(HandshakeError::TokenMismatch);
             }

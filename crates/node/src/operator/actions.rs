@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::Path;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
@@ -9,18 +12,15 @@ use serverv2_base::events::Push;
 use serverv2_gateway::announce::{AnnounceError, Announcement, NoticeReach, To};
 use serverv2_gateway::socketio::SessionClosing;
 use serverv2_machine::limits::{BAN_TEXT_BYTES_MAX, BLOCKS_MAX};
-use serverv2_machine::{
-    AccessChange, BlockPlayer, BlocksView, ChangeAccess, GuestAccess, NodeId, PlayerId, Rejection,
-    RoomId,
-};
-use serverv2_raft::{MembershipChange, ProposeError};
+use serverv2_machine::{BlocksView, NodeId, PlayerId, Rejection, RoomId};
+use serverv2_raft::MembershipChange;
+use serverv2_service::accounts::AccountError;
 use serverv2_service::backend::AbortError;
-use serverv2_service::bans::BanError;
 use serverv2_service::erasure::Receipt;
 use tokio::time::{Instant, sleep};
 
 use super::players::resolve::{self, Reference, account, catch_up, is_connected, label};
-use super::{Operator, OperatorError, OperatorState};
+use super::{Acting, Action, Body, JsonResult, OperatorError};
 use crate::app::App;
 use crate::export::{Recipient, export};
 
@@ -60,36 +60,21 @@ pub(crate) struct AnnounceRequest {
     pub(crate) data: serde_json::Value,
 }
 
-impl OperatorState {
-    pub(super) fn record_action(&self, by: &Operator, message: String) -> ActionResult {
-        by.record(&self.app, &message);
-        ActionResult { message }
-    }
-}
-
-pub(super) async fn transfer(
-    state: &OperatorState,
-    by: &Operator,
-    to: Option<u64>,
-) -> Result<ActionResult, OperatorError> {
+pub(super) async fn transfer(acting: Acting, Body(NewLeader { to }): Body<NewLeader>) -> Action {
     let changed =
-        state.app.cluster.change(MembershipChange::TransferLead(to), TRANSFER_TIMEOUT).await?;
-    Ok(state.record_action(by, changed.message))
+        acting.app.cluster.change(MembershipChange::TransferLead(to), TRANSFER_TIMEOUT).await?;
+    Ok(acting.done(changed.message))
 }
 
-pub(super) async fn drain(
-    state: &OperatorState,
-    by: &Operator,
-    node: u64,
-) -> Result<ActionResult, OperatorError> {
-    let is_live = state
+pub(super) async fn drain(acting: Acting, Path(node): Path<u64>) -> Action {
+    let is_live = acting
         .app
         .cluster
         .read(|machine, _| machine.nodes().any(|member| member.id == NodeId(node) && member.live));
     if !is_live.value {
         return Err(OperatorError::not_found("NODE_UNKNOWN", format!("node {node} is not live")));
     }
-    let reach = state.app.announcer.drain(NodeId(node)).await;
+    let reach = acting.app.announcer.drain(NodeId(node)).await;
     let NoticeReach { nodes, total } = reach.map_err(|error| announce_error(&error))?;
     let message = if nodes == total {
         format!("requested that node {node} drain and stop")
@@ -99,34 +84,32 @@ pub(super) async fn drain(
              that it does"
         )
     };
-    Ok(state.record_action(by, message))
+    Ok(acting.done(message))
 }
 
-pub(super) async fn kick(
-    state: &OperatorState,
-    by: &Operator,
-    player: &str,
-    reason: &str,
-) -> Result<ActionResult, OperatorError> {
+pub(super) async fn kick(acting: Acting, Path(player): Path<String>, body: Bytes) -> Action {
+    // The body is optional.
+    let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+    let reason = body["reason"].as_str().unwrap_or_default();
     if reason.len() > BAN_TEXT_BYTES_MAX {
-        return Err(OperatorError::new(BanError::TooLong.code(), BanError::TooLong.to_string()));
+        return Err(AccountError::ReasonTooLong.into());
     }
-    let player = account(&state.app, player).await?;
-    let (name, was_connected) = (label(&player), is_connected(&state.app, player.id));
+    let player = account(&acting.app, &player).await?;
+    let (name, was_connected) = (label(&player), is_connected(&acting.app, player.id));
     if !reason.is_empty() {
         let (to, event) = (To::Player(player.id), Push::SessionClosing.name().to_owned());
         let data = serde_json::json!(SessionClosing::kicked(reason));
-        let told = state.app.announcer.announce(Announcement { to, event, data }).await;
+        let told = acting.app.announcer.announce(Announcement { to, event, data }).await;
         told.map_err(|error| announce_error(&error))?;
     }
     // Sent in any case, because a socket is open shortly before its session is committed.
-    let reach = state.app.announcer.disconnect(player.id).await;
+    let reach = acting.app.announcer.disconnect(player.id).await;
     let NoticeReach { nodes, total } = reach.map_err(|error| announce_error(&error))?;
     if !was_connected {
         return Err(not_connected(&name));
     }
     let started = Instant::now();
-    while nodes < total && is_connected(&state.app, player.id) {
+    while nodes < total && is_connected(&acting.app, player.id) {
         if started.elapsed() > DISCONNECT_TIMEOUT {
             let text = format!(
                 "{name} may still be connected, because the request reached only {nodes} of {total} nodes: try again"
@@ -135,7 +118,7 @@ pub(super) async fn kick(
         }
         sleep(POLL_INTERVAL).await;
     }
-    Ok(state.record_action(by, format!("{name} was disconnected on {nodes} of {total} nodes")))
+    Ok(acting.done(format!("{name} was disconnected on {nodes} of {total} nodes")))
 }
 
 fn not_connected(name: &str) -> OperatorError {
@@ -143,61 +126,47 @@ fn not_connected(name: &str) -> OperatorError {
 }
 
 /// Blocks or unblocks another player on a player's behalf. Blocked players are not matched with each other.
-pub(super) async fn block(
-    state: &OperatorState,
-    by: &Operator,
-    player: &str,
-    OtherPlayer { other }: &OtherPlayer,
-    blocked: bool,
-) -> Result<ActionResult, OperatorError> {
-    let (app, player) = (&*state.app, account(&state.app, player).await?);
+pub(super) async fn block<const BLOCKED: bool>(
+    acting: Acting,
+    Path(player): Path<String>,
+    Body(OtherPlayer { other }): Body<OtherPlayer>,
+) -> Action {
+    let (app, player) = (&*acting.app, account(&acting.app, &player).await?);
     let blocks = app.cluster.read(|_, records| BlocksView::new(records).list(player.id)).value;
     // A block can outlast the account of the blocked player.
-    let other = resolve::player(app, other, |id| !blocked && blocks.contains(&id)).await?;
-    if player.id == other.id {
-        return Err(OperatorError::new("SAME_PLAYER", "a player cannot block themselves"));
-    }
+    let other = resolve::player(app, &other, |id| !BLOCKED && blocks.contains(&id)).await?;
     let (name, other_name) = (label(&player), other.label());
-    let message = match (blocks.contains(&other.id), blocked) {
+    let message = match (blocks.contains(&other.id), BLOCKED) {
         (false, true) => format!("{name} has blocked {other_name}: they will no longer be matched"),
         (true, true) => format!("{name} had already blocked {other_name}"),
         (true, false) => format!("{name} no longer blocks {other_name}"),
+        (false, false) if player.id == other.id => return Err(AccountError::SelfBlock.into()),
         (false, false) => {
             let text = format!("{name} has not blocked {other_name}");
             return Err(OperatorError::new("NOT_BLOCKED", text));
         }
     };
-    let command = BlockPlayer { by: player.id, target: other.id, blocked };
-    state.app.cluster.propose(command, None).await.map_err(|error| match error {
-        ProposeError::Rejected(rejection @ Rejection::BlocksFull) => {
+    let changed = app.service.set_blocked(player.id, other.id, BLOCKED).await;
+    changed.map_err(|error| match error.rejection() {
+        Some(rejection @ Rejection::BlocksFull) => {
             let text = format!("{} has blocked {BLOCKS_MAX} players: unblock one first", player.id);
             OperatorError::new(rejection.code(), text)
         }
-        other => OperatorError::proposal(&other),
+        _ => error.into(),
     })?;
-    Ok(state.record_action(by, message))
+    Ok(acting.done(message))
 }
 
 /// Undoes a binding of an email address that was made with a guest's public id alone.
-pub(super) async fn unbind(
-    state: &OperatorState,
-    by: &Operator,
-    player: &str,
-) -> Result<ActionResult, OperatorError> {
-    let (app, player) = (&*state.app, account(&state.app, player).await?);
+pub(super) async fn unbind(acting: Acting, Path(player): Path<String>) -> Action {
+    let player = account(&acting.app, &player).await?;
     let name = label(&player);
-    if !app.cluster.read(|_, records| GuestAccess::of(records, player.id).is_unproven).value {
+    if !acting.app.service.undo_unproven_binding(&player).await? {
         let text = format!("no email address was bound to {name} with their public id alone");
         return Err(OperatorError::new("NOT_UNPROVEN", text));
     }
-    // The mark goes last, so that the command can be repeated after a failure.
-    if player.is_registered() {
-        app.accounts.unbind_email(player.id).await?;
-    }
-    let revoke = ChangeAccess { player: player.id, change: AccessChange::RevokeUnproven };
-    app.cluster.propose(revoke, None).await.map_err(|error| OperatorError::proposal(&error))?;
     let message = format!("{name} is a guest again, without the email address and its logins");
-    Ok(state.record_action(by, message))
+    Ok(acting.done(message))
 }
 
 /// Result of erasing a player, as a sentence and as a machine-readable receipt.
@@ -211,33 +180,28 @@ pub struct EraseResult {
 
 /// Exports all of a player's data, exactly as the player would receive it.
 pub(super) async fn export_data(
-    state: &OperatorState,
-    by: &Operator,
-    player: &str,
+    acting: Acting,
+    Path(player): Path<String>,
 ) -> Result<Response, OperatorError> {
-    let player = account(&state.app, player).await?;
+    let player = account(&acting.app, &player).await?;
     let id = player.id;
-    let body = export(state.app.clone(), player, Recipient::Operator).await?;
-    state.record_action(by, format!("the data of player {id} was exported"));
+    let body = export(acting.app.clone(), player, Recipient::Operator).await?;
+    acting.by.record(&acting.app, &format!("the data of player {id} was exported"));
     Ok(([(CONTENT_TYPE, "application/json")], body).into_response())
 }
 
 /// Erases a player. Their name is not logged, because the logs would retain it.
-pub(super) async fn erase(
-    state: &OperatorState,
-    by: &Operator,
-    player: &str,
-) -> Result<EraseResult, OperatorError> {
-    let id = player_to_erase(&state.app, player).await?;
-    let receipt = state.app.service.erase(id).await?;
+pub(super) async fn erase(acting: Acting, Path(player): Path<String>) -> JsonResult<EraseResult> {
+    let id = player_to_erase(&acting.app, &player).await?;
+    let receipt = acting.app.service.erase(id).await?;
     let battles = match receipt.battles {
         0 => String::new(),
         1 => "; one battle stays in an opponent's list, without a name".to_owned(),
         battles => format!("; {battles} battles stay in the lists of opponents, without a name"),
     };
     let message = format!("player {id} was erased{battles}");
-    by.record_as(&state.app, &message, "a player was erased");
-    Ok(EraseResult { message, receipt })
+    acting.by.record_as(&acting.app, &message, "a player was erased");
+    Ok(Json(EraseResult { message, receipt }))
 }
 
 /// Resolves the player to erase. An id needs no account if the cluster has data about it, as after an interrupted
@@ -253,14 +217,10 @@ async fn player_to_erase(app: &App, text: &str) -> Result<PlayerId, OperatorErro
 }
 
 /// Aborts a battle without a winner.
-pub(super) async fn close(
-    state: &OperatorState,
-    by: &Operator,
-    id: &str,
-) -> Result<ActionResult, OperatorError> {
+pub(super) async fn close(acting: Acting, Path(id): Path<String>) -> Action {
     let unknown = || OperatorError::not_found("ROOM_UNKNOWN", format!("there is no room {id}"));
     let room: RoomId = id.parse().map_err(|_| unknown())?;
-    state.app.service.abort_battle(room).await.map_err(|error| match error {
+    acting.app.service.abort_battle(room).await.map_err(|error| match error {
         AbortError::Unknown => unknown(),
         AbortError::Over => {
             OperatorError::new("BATTLE_OVER", format!("the battle in room {id} has ended"))
@@ -269,17 +229,16 @@ pub(super) async fn close(
             let text = format!("the players in room {id} kept submitting inputs: try again");
             OperatorError::retryable("OVERTAKEN", text)
         }
-        AbortError::Proposal(error) => OperatorError::proposal(&error),
+        AbortError::Proposal(error) => error.into(),
     })?;
-    Ok(state.record_action(by, format!("room {id} was closed; its battle has no winner")))
+    Ok(acting.done(format!("room {id} was closed; its battle has no winner")))
 }
 
 pub(super) async fn announce(
-    state: &OperatorState,
-    by: &Operator,
-    AnnounceRequest { to, event, data }: AnnounceRequest,
-) -> Result<ActionResult, OperatorError> {
-    let allowed = &state.app.settings.announce.events;
+    acting: Acting,
+    Body(AnnounceRequest { to, event, data }): Body<AnnounceRequest>,
+) -> Action {
+    let allowed = &acting.app.settings.announce.events;
     if !allowed.contains(&event) {
         let text = format!(
             "{event:?} cannot be announced; ANNOUNCE_EVENTS allows: {}",
@@ -287,10 +246,10 @@ pub(super) async fn announce(
         );
         return Err(OperatorError::new("EVENT_NOT_ALLOWED", text));
     }
-    catch_up(&state.app).await;
-    let exists = |room| state.app.cluster.read(|machine, _| machine.room(room).is_some()).value;
+    catch_up(&acting.app).await;
+    let exists = |room| acting.app.cluster.read(|machine, _| machine.room(room).is_some()).value;
     let recipients = match to {
-        To::Player(player) if !is_connected(&state.app, player) => {
+        To::Player(player) if !is_connected(&acting.app, player) => {
             return Err(not_connected(&format!("player {player}")));
         }
         To::Room(room) if !exists(room) => {
@@ -301,12 +260,10 @@ pub(super) async fn announce(
         To::Player(player) => format!("player {player}"),
         To::Room(room) => format!("room {room}"),
     };
-    let reach = state.app.announcer.announce(Announcement { to, event: event.clone(), data }).await;
+    let reach =
+        acting.app.announcer.announce(Announcement { to, event: event.clone(), data }).await;
     let NoticeReach { nodes, total } = reach.map_err(|error| announce_error(&error))?;
-    Ok(state.record_action(
-        by,
-        format!("{event} was announced to {recipients} on {nodes} of {total} nodes"),
-    ))
+    Ok(acting.done(format!("{event} was announced to {recipients} on {nodes} of {total} nodes")))
 }
 
 fn announce_error(error: &AnnounceError) -> OperatorError {

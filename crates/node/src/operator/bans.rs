@@ -1,14 +1,17 @@
 //! Operator routes for listing, creating and lifting bans.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Json;
+use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{BanTarget, Network, PlayerId};
-use serverv2_service::bans::{self, BanError, BanRequest, BanRow, Bans};
+use serverv2_service::accounts::AccountError;
+use serverv2_service::bans::{self, BanRequest, BanRow, Bans};
 
-use super::actions::ActionResult;
 use super::players::resolve;
-use super::{Operator, OperatorError, OperatorState, ROWS_MAX};
+use super::{Acting, Action, Body, JsonResult, OperatorError, Params, ROWS_MAX};
 use crate::app::App;
 
 /// Either a player, by id or unique name, or a network.
@@ -63,35 +66,32 @@ impl BanSubject {
 }
 
 /// Lists the active bans, starting after `after` if it is set.
-pub(super) async fn list(app: &App, after: &BanSubject) -> Result<Bans, OperatorError> {
-    let after = match after {
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    Params(after): Params<BanSubject>,
+) -> JsonResult<Bans> {
+    let after = match &after {
         BanSubject { player: None, network: None } => None,
         BanSubject { player: Some(id), .. } if let Ok(id) = id.parse() => {
             Some(BanTarget::Player(id))
         }
-        named => Some(named.resolve(app, |_| false).await?.0),
+        named => Some(named.resolve(&app, |_| false).await?.0),
     };
-    Ok(bans::list(&app.cluster, &*app.accounts, after, ROWS_MAX).await)
+    Ok(Json(bans::list(&app.cluster, &*app.accounts, after, ROWS_MAX).await))
 }
 
-pub(super) async fn put(
-    state: &OperatorState,
-    by: &Operator,
-    body: PutBanRequest,
-) -> Result<ActionResult, OperatorError> {
+pub(super) async fn put(acting: Acting, Body(body): Body<PutBanRequest>) -> Action {
     let PutBanRequest { subject: target, reason, seconds, keep_longer } = body;
-    let (target, name) = target.resolve(&state.app, |_| false).await?;
+    let (target, name) = target.resolve(&acting.app, |_| false).await?;
     let duration = seconds.map(Duration::from_secs);
-    let request = BanRequest { target, duration, reason, by: by.0.to_string() };
-    let longer_ban = request.shortens(&state.app.cluster).await;
-    let longer_ban =
-        longer_ban.map_err(|error| OperatorError::proposal(&error))?.as_ref().map(describe);
+    let request = BanRequest { target, duration, reason, by: acting.by.0.to_string() };
+    let longer_ban = request.shortens(&acting.app.cluster).await?.as_ref().map(describe);
     if keep_longer && let Some(longer_ban) = &longer_ban {
         let text =
             format!("{name} already has a longer ban, which this one would replace: {longer_ban}");
         return Err(OperatorError::new("BAN_IS_LONGER", text));
     }
-    let closed = bans::put(&state.app.cluster, request).await.map_err(to_operator_error)?;
+    let closed = bans::put(&acting.app.cluster, request).await.map_err(to_operator_error)?;
     let sessions = match closed {
         0 => "no connections were open".to_owned(),
         1 => "one connection was closed".to_owned(),
@@ -101,7 +101,7 @@ pub(super) async fn put(
     let shortened = longer_ban
         .map(|longer_ban| format!("; this shortens and replaces an earlier ban: {longer_ban}"));
     let shortened = shortened.unwrap_or_default();
-    Ok(state.record_action(by, format!("{name} is banned{duration}; {sessions}{shortened}")))
+    Ok(acting.done(format!("{name} is banned{duration}; {sessions}{shortened}")))
 }
 
 /// Returns the end, issuer and reason of a ban.
@@ -123,17 +123,13 @@ fn format_duration(seconds: u64) -> String {
     }
 }
 
-pub(super) async fn lift(
-    state: &OperatorState,
-    by: &Operator,
-    subject: &BanSubject,
-) -> Result<ActionResult, OperatorError> {
-    let cluster = &state.app.cluster;
+pub(super) async fn lift(acting: Acting, Body(subject): Body<BanSubject>) -> Action {
+    let cluster = &acting.app.cluster;
     // A ban outlasts the account of an erased player.
     let is_banned = |id| bans::find(cluster, Some(id), None).is_some();
-    let (subject, name) = subject.resolve(&state.app, is_banned).await?;
-    let lifted = bans::lift(cluster, subject).await;
-    let was_banned = lifted.map_err(|error| to_operator_error(BanError::Proposal(error)))?;
+    let (subject, name) = subject.resolve(&acting.app, is_banned).await?;
+    let was_banned =
+        bans::lift(cluster, subject).await.map_err(|it| to_operator_error(it.into()))?;
     let covering_ban = match subject {
         BanTarget::Network(network) => bans::covering(cluster, network),
         BanTarget::Player(_) => None,
@@ -151,15 +147,12 @@ pub(super) async fn lift(
     if !was_banned {
         return Err(OperatorError::new("NOT_BANNED", message));
     }
-    Ok(state.record_action(by, message))
+    Ok(acting.done(message))
 }
 
-fn to_operator_error(error: BanError) -> OperatorError {
-    let code = error.code();
-    match error {
-        BanError::Proposal(error) if code == "CLUSTER_UNAVAILABLE" => {
-            OperatorError::proposal(&error)
-        }
-        error => OperatorError::new(code, error.to_string()),
+fn to_operator_error(error: AccountError) -> OperatorError {
+    match error.rejection() {
+        Some(rejection) => OperatorError::new(rejection.code(), rejection.to_string()),
+        None => error.into(),
     }
 }

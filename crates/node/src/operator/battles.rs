@@ -1,5 +1,9 @@
 //! Operator routes for battle reports.
 
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
@@ -9,7 +13,7 @@ use serverv2_battle::results::{SeatResult, WireResult};
 use serverv2_machine::ReportId;
 use serverv2_stores::reports::{Listing, Report, ReportMetadata, ReportSeat, ReportSide};
 
-use super::{ListQuery, OperatorError};
+use super::{JsonResult, ListQuery, OperatorError, Params};
 use crate::app::App;
 
 /// A page of battles, newest first.
@@ -73,17 +77,23 @@ pub(crate) struct BattleDetails {
 }
 
 /// Lists reports, newest first.
-pub(super) async fn list(app: &App, params: &ListQuery) -> Result<BattleList, OperatorError> {
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    Params(params): Params<ListQuery>,
+) -> JsonResult<BattleList> {
     let page = app.reports.store.page(Listing::All, params.offset, params.limit()).await?;
-    Ok(BattleList {
+    Ok(Json(BattleList {
         total: page.total,
-        battles: page.rows.into_iter().map(|it| row(app, it)).collect(),
-    })
+        battles: page.rows.into_iter().map(|it| row(&app, it)).collect(),
+    }))
 }
 
 /// Returns a report, by its own id or its room's.
-pub(super) async fn details(app: &App, id: &str) -> Result<BattleDetails, OperatorError> {
-    let mut found = app.reports.store.find(id).await?;
+pub(super) async fn details(
+    State(app): State<Arc<App>>,
+    Path(id): Path<String>,
+) -> JsonResult<BattleDetails> {
+    let mut found = app.reports.store.find(&id).await?;
     if let (None, Ok(room)) = (&found, id.parse()) {
         found = app.reports.store.find(&ReportId::for_room(room).to_string()).await?;
     }
@@ -97,7 +107,7 @@ pub(super) async fn details(app: &App, id: &str) -> Result<BattleDetails, Operat
         None => (empty("[]"), empty("{}")),
     };
     let without_messages = report.metadata.without_messages().filter(|_| messages.get() == "[]");
-    Ok(BattleDetails { row: row(app, report), messages, state, without_messages })
+    Ok(Json(BattleDetails { row: row(&app, report), messages, state, without_messages }))
 }
 
 fn row(app: &App, mut report: Report) -> BattleRow {

@@ -4,17 +4,16 @@
 //! ids. Two *groups* of each token have such an id too: all tokens, and those of its user. Revoking a group moves the end
 //! of its entry. A token carries the ends that its groups had when it was issued, and is revoked once one of them differs.
 
-use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
 use axum::routing::post;
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{LogTime, NanoId, RevokeToken, TokenId};
+use serverv2_machine::{LogTime, NanoId, TokenId};
 use serverv2_stores::credentials::{ConsoleToken, Role};
 use sha2::{Digest as _, Sha256};
 
-use super::{ActionResult, JsonResult, Operator, OperatorError, OperatorState};
+use super::{Acting, Action, OperatorError, OperatorState};
 use crate::app::App;
 
 /// Maximum lifetime of a token, in hours. The revocation of a group is kept for as long.
@@ -70,27 +69,23 @@ pub(crate) fn verify(app: &App, text: &str) -> Option<ConsoleToken> {
 
 /// Revokes one token.
 pub(crate) async fn revoke(app: &App, token: &ConsoleToken) -> Result<(), OperatorError> {
-    propose(app, token_id(token), token.exp.saturating_mul(1_000).saturating_sub(wall_ms())).await
-}
-
-async fn propose(app: &App, token: TokenId, remaining_ms: u64) -> Result<(), OperatorError> {
-    let proposed = app.cluster.propose(RevokeToken { token, remaining_ms }, None).await;
-    proposed.map(drop).map_err(|error| OperatorError::proposal(&error))
+    let remaining_ms = token.exp.saturating_mul(1_000).saturating_sub(wall_ms());
+    Ok(app.service.revoke(token_id(token), remaining_ms).await?)
 }
 
 /// Returns the route for the control socket.
 pub(crate) fn routes(state: OperatorState) -> Router {
-    Router::new().route("/v1/console/revoke", post(revoke_tokens)).with_state(state)
+    Router::new().route("/v1/console/revoke", post(revoke_tokens)).with_state(state.app)
 }
 
 async fn revoke_tokens(
-    State(OperatorState { app }): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    acting: Acting,
     request: Result<Json<RevokedTokens>, JsonRejection>,
-) -> JsonResult<ActionResult> {
+) -> Action {
+    let app = &*acting.app;
     let Json(request) =
         request.map_err(|error| OperatorError::new("VALIDATION_ERROR", error.body_text()))?;
-    let revoke_group = |id| propose(&app, id, HOURS_MAX * 3_600_000);
+    let revoke_group = |id| app.service.revoke(id, HOURS_MAX * 3_600_000);
     let message = match request {
         RevokedTokens::One(text) => {
             let text = text.rsplit("token=").next().unwrap_or_default().trim();
@@ -98,7 +93,7 @@ async fn revoke_tokens(
                 let text = "this is not a console token of this cluster: pass its whole URL, or use --revoke-name";
                 OperatorError::new("TOKEN_INVALID", text)
             })?;
-            revoke(&app, &token).await?;
+            revoke(app, &token).await?;
             format!("revoked a console token of {:?}", token.name)
         }
         RevokedTokens::OfUser(name) => {
@@ -110,6 +105,5 @@ async fn revoke_tokens(
             "revoked all console tokens".to_owned()
         }
     };
-    by.record(&app, &message);
-    Ok(Json(ActionResult { message }))
+    Ok(acting.done(message))
 }

@@ -2,19 +2,18 @@
 //! files without the erased data). Only the control socket serves them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use axum::extract::State;
-use axum::extract::rejection::JsonRejection;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, NodeId, PlayerId, RoomId};
 use serverv2_service::erasure::{self, ErasePlayerError};
 use serverv2_stores::accounts::StoreError;
 
-use super::{
-    ActionResult, JsonResult, Operator, OperatorError, OperatorState, invalid, parse_body,
-};
+use super::{Acting, Action, Body, JsonResult, OperatorError, OperatorState, invalid};
+use crate::app::App;
 
 /// Number of hashes in a page of the list, and the maximum number of unfinished erasures that are counted.
 const PAGE_SIZE: usize = 2_000;
@@ -47,7 +46,7 @@ pub struct WaitingErasure {
     pub battles: BTreeSet<RoomId>,
 }
 
-/// Returns the routes. Each request must have an [`Operator`] extension.
+/// Returns the routes. Each request must have an [`Operator`](super::Operator) extension.
 pub(crate) fn erasure_routes(state: OperatorState) -> Router {
     Router::new()
         .route("/v1/erasures", get(status))
@@ -55,7 +54,7 @@ pub(crate) fn erasure_routes(state: OperatorState) -> Router {
         .route("/v1/erasures/apply", post(apply))
         .route("/v1/erasures/scrub", post(scrub))
         .route("/v1/erasures/end-battles", post(end_battles))
-        .with_state(state)
+        .with_state(state.app)
 }
 
 impl From<ErasePlayerError> for OperatorError {
@@ -72,10 +71,10 @@ impl From<ErasePlayerError> for OperatorError {
     }
 }
 
-async fn status(State(state): State<OperatorState>) -> JsonResult<ErasureStatus> {
-    let members = state.app.cluster.members().await.members;
-    let waits_for_database = erasure::check_database(&state.app.service).is_err();
-    let status = state.app.cluster.read_linearizable(|machine, records| {
+async fn status(State(app): State<Arc<App>>) -> JsonResult<ErasureStatus> {
+    let members = app.cluster.members().await.members;
+    let waits_for_database = erasure::check_database(&app.service).is_err();
+    let status = app.cluster.read_linearizable(|machine, records| {
         let view = ErasuresView::new(records);
         let nodes_behind = |request: u64| -> Vec<u64> {
             let nodes = members.iter().map(|member| member.node);
@@ -108,11 +107,11 @@ fn parse_hash(text: &str) -> Result<ErasedId, OperatorError> {
 
 /// Returns the page of the list that follows the hash in the body, or the first page for `null`.
 async fn list(
-    State(state): State<OperatorState>,
-    after: Result<Json<Option<String>>, JsonRejection>,
+    State(app): State<Arc<App>>,
+    Body(after): Body<Option<String>>,
 ) -> JsonResult<Vec<String>> {
-    let after = parse_body(after)?.as_deref().map(parse_hash).transpose()?;
-    let cluster = &state.app.cluster;
+    let after = after.as_deref().map(parse_hash).transpose()?;
+    let cluster = &app.cluster;
     let page = cluster
         .read_linearizable(|_, records| ErasuresView::new(records).list(after, PAGE_SIZE))
         .await;
@@ -121,42 +120,29 @@ async fn list(
 }
 
 /// Erases the listed players, and returns how many of them had data here.
-async fn apply(
-    State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
-    hashes: Result<Json<Vec<String>>, JsonRejection>,
-) -> JsonResult<usize> {
-    let hashes = parse_body(hashes)?;
+async fn apply(acting: Acting, Body(hashes): Body<Vec<String>>) -> JsonResult<usize> {
     let hashes = hashes.iter().map(|text| parse_hash(text)).collect::<Result<Vec<_>, _>>()?;
-    let app = state.app.clone();
+    let app = acting.app.clone();
     // Spawned, so that it continues if the command times out.
     let applying = tokio::spawn(async move {
         Box::pin(erasure::apply(&app.service, hashes)).await.map(|found| found.len())
     });
     let stopped = |_| ErasePlayerError::Store(StoreError::NoCluster);
     let players = applying.await.map_err(stopped)??;
-    state.record_action(&by, format!("applied a list of erasures; players found: {players}"));
+    acting.by.record(&acting.app, &format!("applied a list of erasures; players found: {players}"));
     Ok(Json(players))
 }
 
 /// Aborts the battles that these erasures wait for.
-async fn end_battles(
-    State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
-    players: Result<Json<Vec<PlayerId>>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    let players = parse_body(players)?;
+async fn end_battles(acting: Acting, Body(players): Body<Vec<PlayerId>>) -> Action {
     for player in &players {
-        erasure::propose(&state.app.service, ErasureStep::EndBattles(*player)).await?;
+        erasure::propose(&acting.app.service, ErasureStep::EndBattles(*player)).await?;
     }
     let text = format!("aborted the battles that name erased players; players: {}", players.len());
-    Ok(Json(state.record_action(&by, text)))
+    Ok(acting.done(text))
 }
 
-async fn scrub(
-    State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
-) -> JsonResult<ActionResult> {
-    erasure::propose(&state.app.service, ErasureStep::ScrubNow).await?;
-    Ok(Json(state.record_action(&by, "requested that all nodes scrub their files".to_owned())))
+async fn scrub(acting: Acting) -> Action {
+    erasure::propose(&acting.app.service, ErasureStep::ScrubNow).await?;
+    Ok(acting.done("requested that all nodes scrub their files".to_owned()))
 }

@@ -4,7 +4,10 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
+use serverv2_machine::limits::BAN_TEXT_BYTES_MAX;
 use serverv2_raft::{ChangeError, ProposeError};
+use serverv2_service::accounts::AccountError;
+use serverv2_service::bans::PREFIX_BITS_MIN;
 use serverv2_stores::accounts::StoreError;
 
 /// Error returned when a command failed or its outcome is unknown.
@@ -45,9 +48,32 @@ impl OperatorError {
     pub(super) fn not_found(code: &str, message: impl Into<String>) -> Self {
         Self::new(code, message).with_status(StatusCode::NOT_FOUND)
     }
+}
 
-    /// Converts a failed Raft proposal.
-    pub(super) fn proposal(error: &ProposeError) -> Self {
+impl From<AccountError> for OperatorError {
+    fn from(error: AccountError) -> Self {
+        match error {
+            AccountError::Proposal(error) => error.into(),
+            AccountError::Store(error) => error.into(),
+            AccountError::SelfBlock => Self::new("SAME_PLAYER", "a player cannot block themselves"),
+            AccountError::TooWide(network) => {
+                let (v4, v6) = PREFIX_BITS_MIN;
+                let text = format!(
+                    "{network} is too wide: the prefix must be at least /{v4} for IPv4 and /{v6} for IPv6"
+                );
+                Self::new("NETWORK_TOO_WIDE", text)
+            }
+            AccountError::ReasonTooLong => {
+                let text = format!("the reason is too long: at most {BAN_TEXT_BYTES_MAX} bytes");
+                Self::new("REASON_TOO_LONG", text)
+            }
+            other => Self::new("REFUSED", other.to_string()),
+        }
+    }
+}
+
+impl From<ProposeError> for OperatorError {
+    fn from(error: ProposeError) -> Self {
         let text = error.to_string();
         match error {
             ProposeError::Rejected(_) | ProposeError::TooLarge => Self::new("REFUSED", text),

@@ -1,7 +1,10 @@
 //! Overview of the whole cluster.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use axum::Json;
+use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
@@ -99,7 +102,7 @@ pub(crate) struct ServiceStatus {
 }
 
 /// Builds the overview.
-pub(super) async fn build(app: &App) -> Overview {
+pub(super) async fn build(State(app): State<Arc<App>>) -> Json<Overview> {
     let view = app.cluster.members().await;
     let status = app.balance.conditions();
     let snapshot = app.cluster.read(|machine, _| {
@@ -125,7 +128,7 @@ pub(super) async fn build(app: &App) -> Overview {
         NodeRow { console: row.console.filter(|_| has_console), disk, ..row }
     };
     let nodes = view.members.iter().map(row).collect();
-    Overview {
+    Json(Overview {
         at: iso_timestamp(serverv2_machine::WallTime(random::wall_ms())),
         seen_by: view.seen_by,
         leader: view.leader,
@@ -135,7 +138,7 @@ pub(super) async fn build(app: &App) -> Overview {
         is_joint: view.is_joint,
         waits_for: app.readiness.waits_for_cluster(),
         nodes,
-        warnings: node_warnings(app, &view),
+        warnings: node_warnings(&app, &view),
         players: PlayerCounts {
             connected: stats.players.connected,
             disconnected: stats.players.disconnected,
@@ -150,8 +153,8 @@ pub(super) async fn build(app: &App) -> Overview {
             size: stats.matchmaking.queue_size,
             average_wait_ms: stats.matchmaking.average_wait_time,
         },
-        services: services(app),
-    }
+        services: services(&app),
+    })
 }
 
 fn node(

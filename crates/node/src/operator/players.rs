@@ -2,6 +2,10 @@
 
 pub(super) mod resolve;
 
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
@@ -11,7 +15,7 @@ use serverv2_service::bans::BanRow;
 use serverv2_stores::reports::{Listing, PlayerReport, RankedRating};
 
 pub(super) use self::resolve::account;
-use super::{ListQuery, OperatorError};
+use super::{JsonResult, ListQuery, OperatorError, Params};
 use crate::app::App;
 
 /// Number of battles shown per player.
@@ -137,9 +141,12 @@ pub struct PlayerBattleRow {
 }
 
 /// Lists players.
-pub(super) async fn list(app: &App, params: &ListQuery) -> Result<PlayerList, OperatorError> {
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    Params(params): Params<ListQuery>,
+) -> JsonResult<PlayerList> {
     if let Some(term) = params.search.as_deref().map(str::trim).filter(|term| !term.is_empty()) {
-        return find(app, term, params.limit()).await;
+        return find(&app, term, params.limit()).await.map(Json);
     }
     let (total, online) = app
         .cluster
@@ -156,7 +163,7 @@ pub(super) async fn list(app: &App, params: &ListQuery) -> Result<PlayerList, Op
         battles: None,
         wins: None,
     };
-    Ok(PlayerList { total, players: online.into_iter().map(row).collect() })
+    Ok(Json(PlayerList { total, players: online.into_iter().map(row).collect() }))
 }
 
 async fn find(app: &App, term: &str, limit: usize) -> Result<PlayerList, OperatorError> {
@@ -176,8 +183,11 @@ async fn find(app: &App, term: &str, limit: usize) -> Result<PlayerList, Operato
 }
 
 /// Returns the details of a player.
-pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails, OperatorError> {
-    let player = account(app, id_or_name).await?;
+pub(super) async fn details(
+    State(app): State<Arc<App>>,
+    Path(player): Path<String>,
+) -> JsonResult<PlayerDetails> {
+    let player = account(&app, &player).await?;
     let (id, now) = (player.id, WallTime(random::wall_ms()));
     let (sessions, room_id, ticket, blocked, ban) = app
         .cluster
@@ -208,7 +218,7 @@ pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails
             (serverv2_machine::external_id(records, id).as_deref().map(str::to_owned), list.battles)
         })
         .value;
-    Ok(PlayerDetails {
+    Ok(Json(PlayerDetails {
         external_id,
         correspondence,
         player_id: id.as_str().to_owned(),
@@ -234,7 +244,7 @@ pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails
             .collect(),
         battles: battles.rows.iter().map(battle_row).collect(),
         ban: ban.map(|ban| BanRow::new(BanTarget::Player(id), &ban, Some(player.name.to_string()))),
-    })
+    }))
 }
 
 fn rating(RankedRating { rule_set, rating, rank, .. }: RankedRating) -> RatingRow {

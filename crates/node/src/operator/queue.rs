@@ -1,6 +1,10 @@
 //! Operator routes for the queue: which players are waiting, for how long, and why. Clients get the same information
 //! from `rest/matchmaking.rs`.
 
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use serverv2_base::language::Language;
 use serverv2_base::system::random;
@@ -8,7 +12,7 @@ use serverv2_machine::{PlayerId, SessionKey, WallTime};
 use serverv2_service::explanation::{ExplainContext, Explained, Waiting, explain_player};
 
 use super::players::account;
-use super::{OperatorError, ROWS_MAX};
+use super::{JsonResult, ROWS_MAX};
 use crate::app::{App, language};
 
 /// The oldest tickets.
@@ -41,7 +45,7 @@ pub struct QueueTicketRow {
 }
 
 /// Lists the queue, oldest ticket first.
-pub(super) async fn list(app: &App) -> QueueList {
+pub(super) async fn list(State(app): State<Arc<App>>) -> Json<QueueList> {
     let (total, oldest) = app
         .cluster
         .read(|machine, _| {
@@ -50,13 +54,13 @@ pub(super) async fn list(app: &App) -> QueueList {
         })
         .value;
     // Read each ticket separately, because finding the reason can be slow and a read blocks the applying of entries.
-    let mut rows: Vec<_> = oldest.iter().filter_map(|session| row(app, session)).collect();
+    let mut rows: Vec<_> = oldest.iter().filter_map(|session| row(&app, session)).collect();
     let players: Vec<PlayerId> = rows.iter().map(|(player, _)| *player).collect();
     let names = app.accounts.names(players).await.unwrap_or_default();
     for (player, ticket) in &mut rows {
         ticket.player_name = names.get(player).map(|name| name.to_string()).unwrap_or_default();
     }
-    QueueList { total, tickets: rows.into_iter().map(|(_, ticket)| ticket).collect() }
+    Json(QueueList { total, tickets: rows.into_iter().map(|(_, ticket)| ticket).collect() })
 }
 
 /// Returns `None` if the ticket has since been matched.
@@ -85,7 +89,10 @@ fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
 }
 
 /// Explains why a player has no opponent yet.
-pub(super) async fn explain(app: &App, id_or_name: &str) -> Result<Explained, OperatorError> {
-    let player = account(app, id_or_name).await?;
-    Ok(explain_player(&app.cluster, &player, language::current()))
+pub(super) async fn explain(
+    State(app): State<Arc<App>>,
+    Path(player): Path<String>,
+) -> JsonResult<Explained> {
+    let player = account(&app, &player).await?;
+    Ok(Json(explain_player(&app.cluster, &player, language::current())))
 }

@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use axum::Json;
+use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
@@ -13,7 +15,7 @@ use serverv2_machine::{
 };
 use serverv2_stores::reports::{ReplaySource, ReportBody, watch};
 
-use super::{ListQuery, OperatorError};
+use super::{JsonResult, ListQuery, OperatorError, Params};
 use crate::app::App;
 
 /// The newest rooms.
@@ -90,7 +92,10 @@ pub(crate) struct RoomDetails {
 }
 
 /// Lists rooms, newest first.
-pub(super) fn list(app: &App, params: &ListQuery) -> Result<RoomList, OperatorError> {
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    Params(params): Params<ListQuery>,
+) -> JsonResult<RoomList> {
     let live = match params.state.as_deref() {
         None => None,
         Some("live") => Some(true),
@@ -111,11 +116,15 @@ pub(super) fn list(app: &App, params: &ListQuery) -> Result<RoomList, OperatorEr
             rooms: rooms.map(|room| row(machine, records, &room)).collect(),
         }
     });
-    Ok(rooms.value)
+    Ok(Json(rooms.value))
 }
 
 /// Replays a room's battle up to its latest input, and returns its messages from sequence id `from`.
-pub(super) async fn details(app: &App, id: &str, from: u64) -> Result<RoomDetails, OperatorError> {
+pub(super) async fn details(
+    State(app): State<Arc<App>>,
+    Path(id): Path<String>,
+    Params(params): Params<ListQuery>,
+) -> JsonResult<RoomDetails> {
     let unknown = || OperatorError::not_found("ROOM_UNKNOWN", format!("there is no room {id}"));
     let id: RoomId = id.parse().map_err(|_| unknown())?;
     app.service.load_battle(id).await;
@@ -127,10 +136,10 @@ pub(super) async fn details(app: &App, id: &str, from: u64) -> Result<RoomDetail
     });
     let (row, battle) = found.value.ok_or_else(unknown)?;
     let ReportBody { messages, final_state } =
-        watch(&app.engines, battle, from).await.map_err(|error| {
+        watch(&app.engines, battle, params.from).await.map_err(|error| {
             OperatorError::new("BATTLE_UNREADABLE", format!("cannot show the battle: {error}"))
         })?;
-    Ok(RoomDetails { row, messages, now: final_state })
+    Ok(Json(RoomDetails { row, messages, now: final_state }))
 }
 
 pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>) -> RoomRow {

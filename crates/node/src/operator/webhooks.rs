@@ -1,18 +1,16 @@
 //! Operator routes for webhooks: the state of the delivery, the events that were given up, and a test event.
 
-use axum::extract::rejection::{JsonRejection, QueryRejection};
-use axum::extract::{Query, State};
+use std::sync::Arc;
+
+use axum::extract::State;
 use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_machine::{ChangeWebhooks, OutboxEntry, Swept, WebhookChange, WebhooksView};
+use serverv2_machine::{OutboxEntry, WebhookChange, WebhooksView};
 
 use super::players::resolve::catch_up;
-use super::{
-    ActionResult, JsonResult, ListQuery, Operator, OperatorError, OperatorState, parse_body,
-    parse_query,
-};
+use super::{Acting, Action, Body, JsonResult, ListQuery, OperatorError, OperatorState, Params};
 use crate::app::App;
 use crate::webhooks::request::{Event, Receiver};
 use crate::webhooks::roles;
@@ -65,21 +63,20 @@ pub struct WebhookRange {
     pub to: u64,
 }
 
-/// Returns the routes. Each request must have an [`Operator`] extension.
+/// Returns the routes. Each request must have an [`Operator`](super::Operator) extension.
 pub(crate) fn webhook_routes(state: OperatorState) -> Router {
     Router::new()
         .route("/v1/webhooks", get(status))
         .route("/v1/webhooks/resend", post(resend))
         .route("/v1/webhooks/discard", post(discard))
         .route("/v1/webhooks/test", post(test))
-        .with_state(state)
+        .with_state(state.app)
 }
 
 async fn status(
-    State(OperatorState { app }): State<OperatorState>,
-    params: Result<Query<ListQuery>, QueryRejection>,
+    State(app): State<Arc<App>>,
+    Params(params): Params<ListQuery>,
 ) -> JsonResult<WebhookStatus> {
-    let params = parse_query(params)?;
     catch_up(&app).await;
     let (node, url) =
         (app.cluster.status(), Receiver::new(&app.settings.webhooks).map(|it| it.digest()));
@@ -110,22 +107,13 @@ async fn status(
     Ok(Json(status.value))
 }
 
-async fn propose(app: &App, change: WebhookChange) -> Result<Swept, OperatorError> {
-    let changed = app.cluster.propose(ChangeWebhooks { change }, None).await;
-    Ok(changed.map_err(|error| OperatorError::proposal(&error))?.reply)
-}
-
 /// Applies a change to all failed events in a range, and returns their number.
 async fn change_all(
     app: &App,
     WebhookRange { from, to }: WebhookRange,
     change: fn(u64, u64) -> WebhookChange,
 ) -> Result<u32, OperatorError> {
-    let (mut next, mut count) = (Some(from), 0);
-    while let Some(from) = next.filter(|from| *from <= to) {
-        let swept = propose(app, change(from, to)).await?;
-        (next, count) = (swept.next, count + swept.affected);
-    }
+    let count = app.service.change_failed_webhooks((from, to), change).await?;
     if count == 0 && from == to {
         let text = format!("there is no failed event {from}: see `serverv2 webhook list`");
         return Err(OperatorError::not_found("WEBHOOK_UNKNOWN", text));
@@ -133,36 +121,23 @@ async fn change_all(
     Ok(count)
 }
 
-async fn resend(
-    State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
-    range: Result<Json<WebhookRange>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    catch_up(&state.app).await;
-    if !state.app.cluster.read(|_, records| WebhooksView::new(records).is_enabled()).value {
+async fn resend(acting: Acting, Body(range): Body<WebhookRange>) -> Action {
+    catch_up(&acting.app).await;
+    if !acting.app.cluster.read(|_, records| WebhooksView::new(records).is_enabled()).value {
         return Err(OperatorError::new("WEBHOOKS_DISABLED", "no node has WEBHOOK_URL"));
     }
-    let count = change_all(&state.app, parse_body(range)?, WebhookChange::Resend).await?;
-    Ok(Json(
-        state.record_action(&by, format!("failed webhooks that are being sent again: {count}")),
-    ))
+    let count = change_all(&acting.app, range, WebhookChange::Resend).await?;
+    Ok(acting.done(format!("failed webhooks that are being sent again: {count}")))
 }
 
-async fn discard(
-    State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
-    range: Result<Json<WebhookRange>, JsonRejection>,
-) -> JsonResult<ActionResult> {
-    let count = change_all(&state.app, parse_body(range)?, WebhookChange::Discard).await?;
-    Ok(Json(state.record_action(&by, format!("failed webhooks that were discarded: {count}"))))
+async fn discard(acting: Acting, Body(range): Body<WebhookRange>) -> Action {
+    let count = change_all(&acting.app, range, WebhookChange::Discard).await?;
+    Ok(acting.done(format!("failed webhooks that were discarded: {count}")))
 }
 
 /// Sends an event from this node. A receiver that accepts it is no longer gone.
-async fn test(
-    State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
-) -> JsonResult<ActionResult> {
-    let app = &state.app;
+async fn test(acting: Acting) -> Action {
+    let app = &acting.app;
     let receiver = Receiver::new(&app.settings.webhooks);
     let receiver = receiver
         .ok_or_else(|| OperatorError::new("WEBHOOKS_DISABLED", "this node has no WEBHOOK_URL"))?;
@@ -173,10 +148,6 @@ async fn test(
         )
     })?;
     catch_up(app).await;
-    let was_gone = app.cluster.read(|_, records| WebhooksView::new(records).gone().is_some()).value;
-    if was_gone {
-        propose(app, WebhookChange::Gone(None)).await?;
-    }
-    let resumed = if was_gone { "; delivery has resumed" } else { "" };
-    Ok(Json(state.record_action(&by, format!("the receiver has accepted a test event{resumed}"))))
+    let resumed = if app.service.resume_webhooks().await? { "; delivery has resumed" } else { "" };
+    Ok(acting.done(format!("the receiver has accepted a test event{resumed}")))
 }

@@ -85,7 +85,6 @@ pub(super) async fn describe(
     game["ruleSets"] = Value::Array(rule_sets.collect());
     game["hasBots"] = engine.has_bots().into();
     game["hasGuests"] = (app.settings.auth.guests != serverv2_config::GuestAuth::Off).into();
-    game["hasRematches"] = true.into();
     game["digest"] = digest.into();
     game["battles"] = Value::Array(battles);
     let headers = [(CONTENT_TYPE, "application/json")];

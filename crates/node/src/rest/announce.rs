@@ -84,8 +84,7 @@ impl NodesReached {
             status = 403, body = ErrorBody<'static>,
             description = "`ADMIN_REQUIRED`: the caller is not an admin. `EVENT_NOT_ALLOWED`: the event is not in `ANNOUNCE_EVENTS`."
         ),
-        (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
-        responses::NoToken, responses::BodyRejected, responses::Unavailable,
+        responses::CallerLookupFailed, responses::NoToken, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -126,9 +125,7 @@ struct DisconnectForm {
             status = 400, body = ErrorBody<'static>,
             description = "`VALIDATION_ERROR`: a field is missing or invalid. `MALFORMED_BODY`: the body cannot be parsed."
         ),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
-        (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
-        responses::NoToken, responses::BodyRejected, responses::Unavailable,
+        responses::CallerLookupFailed, responses::NotAdmin, responses::NoToken, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -170,9 +167,7 @@ struct NodeSockets {
     get, path = "/api/v1/cluster/sockets", operation_id = "count_sockets", tag = "Operation",
     responses(
         (status = 200, description = "The socket counts, per node and in total.", body = Success<SocketTotals>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
-        (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
-        responses::NoToken, responses::Unavailable,
+        responses::CallerLookupFailed, responses::NotAdmin, responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]

@@ -4,26 +4,19 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use axum::extract::{Path, Request, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::HeaderMap;
 use axum::response::Response;
-use rand::TryRngCore;
-use rand::rngs::OsRng;
 use serde::Serialize;
 use serverv2_base::system::random::base36;
 use serverv2_base::text::time;
-use serverv2_config::GuestAuth;
 use serverv2_gateway::net::client;
 use serverv2_machine::limits::ADDRESS_LEN_MAX;
-use serverv2_machine::{
-    ClaimGuest, CreatePlayer, KeyScope, NanoId, Player, PlayerId, ProtectGuest, Rejection,
-    RenamePlayer, has_secret_id, is_open_guest,
-};
-use serverv2_raft::{ProposeError, log_limited};
-use serverv2_stores::accounts::open_guests;
+use serverv2_machine::{KeyScope, Player};
+use serverv2_service::accounts::Name;
 use utoipa::ToSchema;
 
 use super::App;
-use super::body::{self, BodyFields, FieldValue};
+use super::body::{self, FieldValue};
 use super::error::{ApiError, ErrorBody, Success};
 use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
@@ -32,9 +25,6 @@ use super::{guard, idempotency, language, responses, secret_ids};
 const CREATE_FAILED: (&str, &str) = ("创建游客失败", "CREATE_GUEST_ERROR");
 const CLAIM_FAILED: (&str, &str) = ("认领游客失败", "CLAIM_GUEST_ERROR");
 const UPDATE_FAILED: (&str, &str) = ("更新玩家名称失败", "UPDATE_NAME_ERROR");
-
-/// Maximum length of a name that a player chooses, in UTF-16 code units as clients count it.
-pub const CHOSEN_NAME_UNITS_MAX: usize = 30;
 
 /// A guest account.
 #[derive(Serialize, ToSchema)]
@@ -110,11 +100,7 @@ pub(super) async fn create_guest(
     State(app): State<Arc<App>>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let mode = app.settings.auth.guests;
-    if mode == GuestAuth::Off {
-        let text = "This server has no guests. Log in with your account";
-        return Err(ApiError::new(StatusCode::FORBIDDEN, text, "GUESTS_DISABLED"));
-    }
+    app.service.check_guests_enabled()?;
     let (parts, body) = request.into_parts();
     let key = idempotency::key(&parts.headers, KeyScope::Address(address(&app, &parts)))?;
     let body = body::fields(&app, Request::from_parts(parts, body), &["token"]).await?;
@@ -123,40 +109,11 @@ pub(super) async fn create_guest(
         FieldValue::Other(_, is_truthy) => *is_truthy,
         FieldValue::Absent => false,
     };
-    let has_tokens = wants_token || mode.needs_tokens();
-    let has_secret = !has_tokens && secret_ids::are_issued(&app);
-    if mode == GuestAuth::Unset && !has_tokens && !has_secret {
-        // The guest would be open, and so could not connect.
-        return Err(secret_ids::not_upgraded());
-    }
-    if !wants_token && !has_secret {
-        let allowed = open_guests::allow(&app.cluster).await;
-        allowed.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
-    }
-    if app.cluster.is_space_low() && !idempotency::is_retry(&app, key.as_ref()).await {
-        return Err(ApiError::space_low());
-    }
-    let guest = CreatePlayer { player: new_player_id()?, name: guest_name(SystemTime::now()) };
-    // A repeated idempotency key returns the account that the first request created.
-    let (player, auth) = if has_tokens {
-        let lifetimes = app.settings.auth.lifetimes();
-        let created = app.accounts.create_guest_with_tokens(guest, lifetimes, key.clone()).await;
-        let issued = created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
-        let auth = AuthResult::sign(&app, &issued);
-        (issued.player, Some(auth))
-    } else {
-        let created = app.accounts.create_guest(guest, key.clone()).await;
-        (created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?, None)
-    };
-    // Nobody knows the ID yet, so the guest cannot have been used without a token.
-    if wants_token {
-        let protected = app.cluster.propose(ProtectGuest { player: player.id }, None).await;
-        protected.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
-    }
-    if has_secret {
-        let issued = secret_ids::issue(&app, player.id, key.as_ref()).await;
-        issued.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
-    }
+    let created = app.service.create_guest(guest_name(SystemTime::now()), wants_token, key).await;
+    let (player, issued, secret) =
+        created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
+    secret_ids::present(player.id, secret);
+    let auth = issued.map(|issued| AuthResult::sign(&app, &issued));
     Ok(Success::response(Some("游客创建成功"), Guest::new(&player, auth)))
 }
 
@@ -213,38 +170,10 @@ pub(super) async fn claim_guest(
     let body = body::fields(&app, Request::from_parts(parts, body), &["playerId"]).await?;
     let player = guard::player(&app, &guard::requested_player_id(&uri, &body)?).await?;
     let id = player.id;
-    // Whether the guest is protected is left to the state machine, which recognises a retry of the first claim.
-    let mode = app.settings.auth.guests;
-    if player.is_registered() || mode.needs_tokens() {
-        return Err(guard::token_required());
-    }
-    if secret_ids::presented(id).is_none() {
-        let read =
-            app.cluster.read_linearizable(|_, it| (has_secret_id(it, id), is_open_guest(it, id)));
-        match read.await.map_err(|_| ApiError::unavailable())?.value {
-            (true, _) => return Err(guard::token_required()),
-            (_, true) if mode != GuestAuth::Open => return Err(guard::unproven()),
-            _ => {}
-        }
-    }
-    guard::check_proven(&app, id)?;
+    let guest = app.service.claimable(player, secret_ids::presented(id).is_some()).await?;
     guard::check_limit_and_ban(&app, id)?;
-    let is_elsewhere = app.cluster.read(|machine, _| {
-        machine.sessions_of(id).any(|(_, it)| !it.authenticated && *it.address != *from)
-    });
-    if is_elsewhere.value {
-        let text = "该游客正从其他网络连接，请先断开该连接";
-        return Err(ApiError::new(StatusCode::FORBIDDEN, text, "NOT_CONNECTED_FROM_HERE"));
-    }
-    let claim = ClaimGuest { player, lifetimes: app.settings.auth.lifetimes() };
-    let issued = app.cluster.propose(claim, key).await.map_err(|error| match error {
-        ProposeError::Rejected(Rejection::TokenRequired) => guard::token_required(),
-        other => ApiError::from_proposal(other, CLAIM_FAILED),
-    })?;
-    let issued = issued.reply;
-    if issued.player.id != id {
-        return Err(idempotency::reused());
-    }
+    let issued = app.service.claim_guest(guest, &from, key).await;
+    let issued = issued.map_err(|error| ApiError::from_proposal(error, CLAIM_FAILED))?;
     let auth = AuthResult::sign(&app, &issued);
     Ok(Success::response(Some("游客认领成功"), Guest::new(&issued.player, Some(auth))))
 }
@@ -321,7 +250,7 @@ fn masked(email: &str) -> String {
 struct RenameForm {
     #[schema(min_length = 1)]
     player_id: String,
-    /// 1 to 30 UTF-16 code units.
+    /// 1 to 30 UTF-16 code units, without control characters or line separators.
     #[schema(min_length = 1, max_length = 30)]
     name: String,
 }
@@ -366,41 +295,15 @@ pub(super) async fn update_player_name(
     let (headers, uri) = (request.headers().clone(), request.uri().clone());
     let body = body::fields(&app, request, &["playerId", "name"]).await?;
     let player = guard::smart(&app, &headers, &uri, &body).await?;
-    super::studio::check_own_account(&app, player.id)?;
-    let name = requested_name(&body)?;
+    app.service.check_own_account(player.id)?;
+    // The protocol specifies the order in which the fields are validated.
+    body.text("playerId", "玩家ID不能为空")?;
+    let name = Name::chosen(body.text("name", "玩家名称不能为空")?)?;
     let key = idempotency::key(&headers, KeyScope::Player(player.id))?;
-    let keyed = key.is_some();
-    let renamed = app
-        .accounts
-        .rename(RenamePlayer { player: player.id, name: name.clone() }, key)
-        .await
-        .map_err(|error| ApiError::from_proposal(error, UPDATE_FAILED))?;
-    // This is the stored response to a different rename with the same key.
-    if keyed && renamed.name != name {
-        return Err(idempotency::reused());
-    }
+    let renamed = app.service.rename(player.id, name, key).await;
+    let renamed = renamed.map_err(|error| ApiError::from_proposal(error, UPDATE_FAILED))?;
     let data = Renamed { player_id: renamed.id.as_str(), player_name: &renamed.name };
     Ok(Success::response(Some("玩家名称更新成功"), data))
-}
-
-/// Validates the body's fields in the order that the protocol specifies, and returns the name.
-fn requested_name(body: &BodyFields) -> Result<Arc<str>, ApiError> {
-    body.text("playerId", "玩家ID不能为空")?;
-    let name = body.text("name", "玩家名称不能为空")?;
-    if name.encode_utf16().count() > CHOSEN_NAME_UNITS_MAX {
-        return Err(ApiError::validation("名称长度不能超过30个字符"));
-    }
-    Ok(name.into())
-}
-
-/// Generates a player ID from the OS random number generator, so that nobody can guess it before it is protected.
-pub(super) fn new_player_id() -> Result<PlayerId, ApiError> {
-    let mut bytes = [0; 32];
-    OsRng.try_fill_bytes(&mut bytes).map_err(|error| {
-        log_limited!(error, error; %error, "the OS random number generator failed");
-        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, CREATE_FAILED.0, CREATE_FAILED.1)
-    })?;
-    Ok(PlayerId(NanoId::from_entropy(&bytes)))
 }
 
 /// Returns the word for a guest in the request's language, `-`, and the milliseconds since the Unix epoch in base 36.

@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 use serverv2_battle::schema::NanoIdText;
 use serverv2_gateway::net::client;
 use serverv2_machine::{BanTarget, Network, PlayerId};
-use serverv2_service::bans::{self, BanError, BanRequest, BanRow, Bans};
+use serverv2_service::accounts::AccountError;
+use serverv2_service::bans::{self, BanRequest, BanRow, Bans};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -20,8 +21,6 @@ use super::App;
 use super::error::{ApiError, ErrorBody, Success};
 use super::{body, guard, responses, sessions};
 
-/// The message and error code of a 500 response.
-const FAILED: (&str, &str) = ("更新封禁列表失败", "BAN_ERROR");
 /// Maximum number of bans per response.
 const ROWS_MAX: usize = 200;
 /// Maximum size of a ban request's body, in bytes.
@@ -92,10 +91,8 @@ struct BanForm {
     responses(
         (status = 200, description = "Up to 200 active bans.", body = Success<Bans>),
         (status = 400, description = "`VALIDATION_ERROR`: the query is invalid.", body = ErrorBody<'static>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 404, description = "`PLAYER_NOT_FOUND`: the player ID is not valid.", body = ErrorBody<'static>),
-        (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
-        responses::NoToken, responses::Unavailable,
+        responses::CallerLookupFailed, responses::NotAdmin, responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -136,7 +133,6 @@ struct BanResult {
              `NETWORK_TOO_WIDE`: the prefix must be at least 8 bits for IPv4 and 16 for IPv6. `REASON_TOO_LONG`: \
              the reason exceeds 1,000 bytes. `CANNOT_BAN_YOURSELF`: the ban would apply to the caller."
         ),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 409, body = ErrorBody<'static>,
@@ -147,7 +143,7 @@ struct BanResult {
             status = 500, body = ErrorBody<'static>,
             description = "`BAN_ERROR`: no ban was created. `CHECK_PLAYER_ERROR`: a player could not be looked up."
         ),
-        responses::NoToken, responses::BodyRejected, responses::Unavailable,
+        responses::NotAdmin, responses::NoToken, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -156,7 +152,7 @@ async fn ban(
     headers: HeaderMap,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let admin = sessions::require_admin_id(&app, &headers).await?;
+    let admin = sessions::require_admin(&app, &headers).await?;
     let (parts, body) = request.into_parts();
     let address = client::address(&parts, &app.settings.auth.trusted_proxies);
     let request = Request::from_parts(parts, body);
@@ -177,8 +173,8 @@ async fn ban(
     let duration = seconds.map(Duration::from_secs);
     let ban_request = BanRequest { target, duration, reason, by: format!("admin {admin}") };
     let longer = ban_request.shortens(&app.cluster).await;
-    let shortened_ban = longer.map_err(|error| to_api_error(BanError::Proposal(error)))?;
-    let ended_sessions = bans::put(&app.cluster, ban_request).await.map_err(to_api_error)?;
+    let shortened_ban = longer.map_err(failed)?;
+    let ended_sessions = bans::put(&app.cluster, ban_request).await.map_err(failed)?;
     let shortened = shortened_ban.is_some();
     tracing::info!(operator = %admin, sessions = ended_sessions, shortened, "{target} was banned");
     let message =
@@ -203,13 +199,12 @@ struct LiftBanResult {
     responses(
         (status = 200, description = "The ban was lifted, or did not exist.", body = Success<LiftBanResult>),
         (status = 400, description = "`VALIDATION_ERROR`: the query is invalid, or specifies neither a player nor a network.", body = ErrorBody<'static>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 404, description = "`PLAYER_NOT_FOUND`: the player ID is not valid.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`BAN_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: the caller could not be looked up."
         ),
-        responses::NoToken, responses::Unavailable,
+        responses::NotAdmin, responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -218,10 +213,10 @@ async fn lift(
     subject: Result<Query<BanSubjectParams>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let admin = sessions::require_admin_id(&app, &headers).await?;
+    let admin = sessions::require_admin(&app, &headers).await?;
     let subject = from_query(subject)?.parse_required()?;
     let lifted = bans::lift(&app.cluster, subject).await;
-    let was_banned = lifted.map_err(|error| to_api_error(BanError::Proposal(error)))?;
+    let was_banned = lifted.map_err(failed)?;
     if was_banned {
         tracing::info!(operator = %admin, "the ban of {subject} was lifted");
     }
@@ -235,12 +230,6 @@ fn from_query(
     query.map(|Query(subject)| subject).map_err(|_| ApiError::validation("查询参数格式不正确"))
 }
 
-fn to_api_error(error: BanError) -> ApiError {
-    let code = error.code();
-    match error {
-        BanError::TooWide(_) => ApiError::new(StatusCode::BAD_REQUEST, "网段范围过大", code),
-        BanError::TooLong => ApiError::new(StatusCode::BAD_REQUEST, "封禁原因过长", code),
-        _ if code == "BANS_FULL" => ApiError::new(StatusCode::CONFLICT, "封禁列表已满", code),
-        BanError::Proposal(error) => ApiError::from_proposal(&error, FAILED),
-    }
+fn failed(error: impl Into<AccountError>) -> ApiError {
+    ApiError::from_proposal(error, ("更新封禁列表失败", "BAN_ERROR"))
 }

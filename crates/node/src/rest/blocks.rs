@@ -10,8 +10,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Serialize;
 use serverv2_machine::limits::BLOCKS_MAX;
-use serverv2_machine::{BlockPlayer, BlocksView, Player, PlayerId, Rejection};
-use serverv2_raft::ProposeError;
+use serverv2_machine::{BlocksView, Player, PlayerId};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -135,13 +134,6 @@ async fn block(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let player = guard::as_player(&app, &headers, &player).await?;
-    if player.id.as_str() == other {
-        return Err(ApiError::new(
-            StatusCode::BAD_REQUEST,
-            "不能屏蔽自己",
-            "CANNOT_BLOCK_YOURSELF",
-        ));
-    }
     let lookup = guard::player(&app, &other).await;
     let Player { id: other, .. } = lookup.map_err(|error| match error.status() {
         StatusCode::NOT_FOUND => other_unknown(),
@@ -204,14 +196,8 @@ async fn set_blocked(
     target: PlayerId,
     blocked: bool,
 ) -> Result<Response, ApiError> {
-    let changed = app.cluster.propose(BlockPlayer { by, target, blocked }, None).await;
-    changed.map_err(|error| match error {
-        ProposeError::Rejected(rejection @ Rejection::BlocksFull) => {
-            let text = format!("最多只能屏蔽{BLOCKS_MAX}名玩家");
-            ApiError::new(StatusCode::CONFLICT, text, rejection.code())
-        }
-        other => ApiError::from_proposal(&other, FAILED),
-    })?;
+    let changed = app.service.set_blocked(by, target, blocked).await;
+    changed.map_err(|error| ApiError::from_proposal(error, FAILED))?;
     let message = if blocked { "已屏蔽该玩家" } else { "已取消屏蔽该玩家" };
     let changed = BlockChangeResponse {
         player_id: by.to_string(),

@@ -1,6 +1,6 @@
 //! `/api/v1/email`: verification codes and email address binding (docs/protocol §1.7 and 9).
 //!
-//! The state machine makes the decisions, in the order that the protocol specifies. This module validates input and
+//! The use cases make the decisions, in the order that the protocol specifies. This module validates input and
 //! holds the response texts. These routes' own responses have no `code` key; errors from the guards and for an
 //! unavailable cluster have one, as everywhere else.
 //!
@@ -15,16 +15,10 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
 use serde::Serialize;
-use serverv2_base::system::random;
-use serverv2_config::GuestAuth;
 use serverv2_gateway::net::client;
-use serverv2_machine::{
-    AccessChange, ChangeAccess, CodeLimits, Issued, PlayerId, Purpose, Rejection, TokenId,
-    has_secret_id,
-};
+use serverv2_machine::{Issued, Purpose, Rejection};
 use serverv2_raft::log_limited;
-use serverv2_stores::accounts::{EmailBinding, NewCode, StoreError, SubmittedCode};
-use serverv2_stores::credentials::generate_code;
+use serverv2_stores::accounts::{StoreError, SubmittedCode};
 use utoipa::ToSchema;
 
 use super::App;
@@ -43,10 +37,7 @@ pub(super) mod lookup;
 #[cfg(test)]
 mod tests;
 
-use error::{
-    CODE_INVALID, EMAIL_TAKEN, EMAIL_UNBOUND, EmailRefusal, EmailRouteError, EmailTooOften,
-    PLAYER_UNKNOWN, Plain, login_error,
-};
+use error::{CODE_INVALID, EmailRefusal, EmailRouteError, EmailTooOften, Plain};
 use forms::{BindForm, RecoverForm, SendCodeForm, UnbindForm, VerifyCodeForm};
 
 const NOT_SENT: &str = "验证码发送失败，请稍后重试";
@@ -116,38 +107,19 @@ pub(super) async fn send_code(
         return Err(ApiError::new(status, NOT_CONFIGURED, "EMAIL_NOT_CONFIGURED").into());
     }
     if let Some(player) = &player {
-        super::studio::check_own_account(&app, player.id)?;
+        app.service.check_own_account(player.id)?;
         rate::count_player(&app, PlayerLimit::Codes, player.id)?;
     }
-    if purpose == Purpose::Recover {
-        check_owner_may_log_in(&app, &email).await?;
-    }
-    let code = generate_code();
-    let mail = &app.settings.mail;
-    let create = NewCode {
-        email: email.clone(),
-        purpose,
-        player: player.as_ref().map(|player| player.id),
-        source: source(&app, &parts),
-        code: code.clone(),
-        limits: CodeLimits { per_address: mail.codes_per_address, per_source: mail.codes_per_ip },
-    };
-    let player = app.accounts.create_code(create).await.map_err(|error| match error {
-        StoreError::Rejected(Rejection::EmailTaken) => {
-            EmailRouteError::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
-        }
-        StoreError::Rejected(Rejection::EmailUnbound) => {
-            EmailRouteError::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
-        }
-        StoreError::Rejected(Rejection::CodeTooSoon | Rejection::CodesLimited) => {
-            EmailRouteError::rate_limited()
-        }
-        StoreError::Rejected(Rejection::CodesFull) => {
+    let (player, source) = (player.map(|player| player.id), source(&app, &parts));
+    let created = app.service.create_code(email.clone(), purpose, player, source).await;
+    let (code, player) = created.map_err(|error| match error.rejection() {
+        Some(Rejection::CodeTooSoon | Rejection::CodesLimited) => EmailRouteError::rate_limited(),
+        Some(Rejection::CodesFull) => {
             log_limited!(warn, ""; "cannot store any more verification codes");
             EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT)
         }
-        StoreError::Rejected(Rejection::PlayerUnknown) => ApiError::player_unknown().into(),
-        other => EmailRouteError::proposal(other),
+        Some(Rejection::PlayerUnknown) => ApiError::player_unknown().into(),
+        _ => error.into(),
     })?;
     let name = player.as_ref().map(|player| &*player.name);
     let (language, game) = (language::current(), Game::active(&app.cluster, &app.engines).await);
@@ -229,35 +201,13 @@ pub(super) async fn bind(
     let (parts, body) = read_body(&app, request, &["playerId", "email", "code"]).await?;
     let (player, authenticated) =
         guard::smart_with_proof(&app, &parts.headers, &parts.uri, &body).await?;
-    super::studio::check_own_account(&app, player.id)?;
+    app.service.check_own_account(player.id)?;
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
     fields::player_id(&body)?;
-    let auth = &app.settings.auth;
-    if !authenticated
-        && secret_ids::presented(player.id).is_none()
-        && auth.guests != GuestAuth::Open
-    {
-        if !secret_ids::are_issued(&app) {
-            return Err(secret_ids::not_upgraded().into());
-        }
-        // This comes first, so that no failure leaves a stranger's address without the mark.
-        let mark = ChangeAccess { player: player.id, change: AccessChange::MarkUnproven };
-        app.cluster.propose(mark, None).await.map_err(login_error)?;
-    }
-    if let Some(secret) = secret_ids::presented(player.id).filter(|_| !authenticated) {
-        // Somebody else may have logged in with a leaked secret id, by binding an address and unbinding it again.
-        let change = AccessChange::KeepOnly(secret.hash(), TokenId(random::nano_id()));
-        let keep = ChangeAccess { player: player.id, change };
-        app.cluster.propose(keep, None).await.map_err(login_error)?;
-    }
-    let binding = EmailBinding {
-        player: player.id,
-        authenticated,
-        code: SubmittedCode { email, purpose: Purpose::Bind, code: code.to_owned() },
-        lifetimes: auth.lifetimes(),
-    };
-    let issued = app.accounts.bind_email(binding).await.map_err(login_error)?;
+    let code = SubmittedCode { email, purpose: Purpose::Bind, code: code.to_owned() };
+    let proof = (authenticated, secret_ids::presented(player.id));
+    let issued = app.service.bind_email(player.id, proof, code).await?;
     Ok(login_response(&app, "邮箱绑定成功", &issued).await)
 }
 
@@ -288,38 +238,10 @@ pub(super) async fn recover(
     let (_, body) = read_body(&app, request, &["email", "code"]).await?;
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
-    check_owner_may_log_in(&app, &email).await?;
-    let submitted = SubmittedCode { email, purpose: Purpose::Recover, code: code.to_owned() };
-    let lifetimes = app.settings.auth.lifetimes();
-    let issued = app.accounts.recover(submitted, lifetimes).await.map_err(login_error)?;
-    // A client that keeps only the ID sends no token once the address is unbound.
-    if recovery_issues_secret_id(&app, issued.player.id) {
-        secret_ids::issue(&app, issued.player.id, None).await.map_err(login_error)?;
-    }
+    let code = SubmittedCode { email, purpose: Purpose::Recover, code: code.to_owned() };
+    let (issued, secret) = app.service.recover(code).await?;
+    secret_ids::present(issued.player.id, secret);
     Ok(login_response(&app, "玩家ID恢复成功", &issued).await)
-}
-
-fn recovery_issues_secret_id(app: &App, player: PlayerId) -> bool {
-    let has_secret = app.cluster.read(|_, records| has_secret_id(records, player)).value;
-    (has_secret || secret_ids::are_issued(app)) && !is_protected(app, player)
-}
-
-fn is_protected(app: &App, player: PlayerId) -> bool {
-    app.cluster.read(|_, records| serverv2_machine::is_protected(records, player)).value
-}
-
-/// Refuses an address that one of the studio's users had bound before `EXTERNAL_LOGIN_ONLY` was set.
-async fn check_owner_may_log_in(
-    app: &App,
-    email: &serverv2_machine::Email,
-) -> Result<(), EmailRouteError> {
-    if app.settings.auth.is_external_login_only
-        && let Some(owner) =
-            app.accounts.player_by_email(email.clone()).await.map_err(login_error)?
-    {
-        super::studio::check_own_account(app, owner.id)?;
-    }
-    Ok(())
 }
 
 /// Unbind a player's email address.
@@ -361,38 +283,14 @@ pub(super) async fn unbind(
     let player = guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
     guard::registered(&player)?;
     fields::player_id(&body)?;
-    prepare_unbinding(&app, player.id, guard::signed_claims(&app, &parts.headers)?.token).await?;
-    match app.accounts.unbind_email(player.id).await {
+    let token = guard::signed_claims(&app, &parts.headers)?.token;
+    match app.service.unbind_email(player.id, token, secret_ids::presented(player.id)).await {
         Ok(()) => Ok(done("邮箱解绑成功", None)),
-        Err(StoreError::Rejected(Rejection::PlayerUnknown)) => {
-            Err(EmailRouteError::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN))
+        Err(error) if error.rejection() == Some(&Rejection::EmailUnbound) => {
+            Err(EmailRouteError::validation("该玩家未绑定邮箱"))
         }
-        Err(StoreError::Rejected(Rejection::EmailUnbound)) => {
-            Err(EmailRouteError::plain(StatusCode::BAD_REQUEST, "该玩家未绑定邮箱"))
-        }
-        Err(other) => Err(EmailRouteError::proposal(other)),
+        Err(error) => Err(error.into()),
     }
-}
-
-/// Sees to it that the caller, and nobody else, can act as the player once the address is gone.
-async fn prepare_unbinding(
-    app: &App,
-    player: PlayerId,
-    token: TokenId,
-) -> Result<(), EmailRouteError> {
-    let mode = app.settings.auth.guests;
-    if mode.needs_tokens() || is_protected(app, player) {
-        return Ok(());
-    }
-    if let Some(secret) = secret_ids::presented(player) {
-        // Each recovery has left a secret id and tokens on some device.
-        let keep = ChangeAccess { player, change: AccessChange::KeepOnly(secret.hash(), token) };
-        return app.cluster.propose(keep, None).await.map(drop).map_err(login_error);
-    }
-    if recovery_issues_secret_id(app, player) {
-        return Err(EmailRouteError::validation("请先通过邮箱恢复玩家ID，再解绑邮箱"));
-    }
-    if mode == GuestAuth::Open { Ok(()) } else { Err(secret_ids::not_upgraded().into()) }
 }
 
 async fn read_body(

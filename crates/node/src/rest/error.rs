@@ -6,8 +6,10 @@ use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
+use serverv2_machine::limits::BLOCKS_MAX;
 use serverv2_machine::{Ban, Rejection};
 use serverv2_raft::log_limited;
+use serverv2_service::accounts::AccountError;
 use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
 
@@ -66,6 +68,9 @@ pub(super) struct ApiError {
     retry_after: Option<u32>,
 }
 
+/// The message and code for a guard that has failed unexpectedly.
+const CHECK_FAILED: (&str, &str) = ("检查玩家状态失败", "CHECK_PLAYER_ERROR");
+pub(super) const RECOVER_FIRST: &str = "请先通过邮箱恢复玩家ID，再解绑邮箱";
 /// `Retry-After` in seconds for a request whose outcome is unknown.
 const RETRY_AFTER_SECONDS: u32 = 1;
 /// `Retry-After` in seconds while disk space is low.
@@ -102,6 +107,12 @@ impl ApiError {
         Self::new(StatusCode::NOT_FOUND, "玩家不存在", "PLAYER_NOT_FOUND")
     }
 
+    /// The error for a registered player without a token.
+    pub(super) fn token_required() -> Self {
+        let code = "TOKEN_REQUIRED_FOR_REGISTERED_USER";
+        Self::new(StatusCode::UNAUTHORIZED, "注册用户需要提供访问令牌", code)
+    }
+
     /// The error for exceeding the request limit of a player or an IP address.
     pub(super) fn rate_limited() -> Self {
         Self::new(StatusCode::TOO_MANY_REQUESTS, "请求过于频繁，请稍后重试", "RATE_LIMIT_EXCEEDED")
@@ -130,16 +141,6 @@ impl ApiError {
         .with_retry_after(RETRY_AFTER_SECONDS)
     }
 
-    /// The error for a new account while the space alarm is raised.
-    pub(super) fn space_low() -> Self {
-        Self::new(
-            StatusCode::INSUFFICIENT_STORAGE,
-            "服务器存储空间不足，请稍后重试",
-            "DISK_SPACE_LOW",
-        )
-        .with_retry_after(SPACE_RETRY_SECONDS)
-    }
-
     /// The error for an unreachable database. The request may have taken effect.
     fn no_database() -> Self {
         Self::new(
@@ -154,20 +155,8 @@ impl ApiError {
     pub(super) fn from_lookup(error: &StoreError) -> Self {
         match error {
             StoreError::NoDatabase => Self::no_database(),
-            StoreError::Failed => Self::new(
-                StatusCode::INTERNAL_SERVER_ERROR,
-                "检查玩家状态失败",
-                "CHECK_PLAYER_ERROR",
-            ),
+            StoreError::Failed => Self::from_proposal(StoreError::Failed, CHECK_FAILED),
             _ => Self::unavailable(),
-        }
-    }
-
-    /// Names the field that the error is about.
-    pub(super) fn about(self, field: &str) -> Self {
-        Self {
-            message: format!("{field}: {}", language::current().translate(&self.message)),
-            ..self
         }
     }
 
@@ -176,12 +165,71 @@ impl ApiError {
         self.status
     }
 
-    /// Converts a proposal error. `failed` is the route's message and code for unexpected failures.
+    /// Words the error of a use case. `failed` is the route's message and code for unexpected failures.
     pub(super) fn from_proposal(
-        error: impl Into<StoreError>,
+        error: impl Into<AccountError>,
         failed: (&'static str, &'static str),
     ) -> Self {
-        let rejection = match error.into() {
+        use AccountError as E;
+        let (bad, forbidden) = (StatusCode::BAD_REQUEST, StatusCode::FORBIDDEN);
+        let (unauthorised, conflict) = (StatusCode::UNAUTHORIZED, StatusCode::CONFLICT);
+        let (status, message, code) = match error.into() {
+            E::Proposal(error) => return Self::from_store(error.into(), failed),
+            E::Store(error) => return Self::from_store(error, failed),
+            E::Banned(ban) => return Self::banned(&ban),
+            E::GuestToken(error) => {
+                let error = Self::from_proposal(*error, failed);
+                let message = language::current().translate(&error.message);
+                return Self { message: format!("guestToken: {message}"), ..error };
+            }
+            E::SpaceLow => {
+                let text = "服务器存储空间不足，请稍后重试";
+                return Self::new(StatusCode::INSUFFICIENT_STORAGE, text, "DISK_SPACE_LOW")
+                    .with_retry_after(SPACE_RETRY_SECONDS);
+            }
+            E::NotUpgraded => {
+                (StatusCode::SERVICE_UNAVAILABLE, "集群升级尚未完成，请稍后重试", "NOT_EVERYWHERE")
+            }
+            E::GuestsDisabled => (
+                forbidden,
+                "This server has no guests. Log in with your account",
+                "GUESTS_DISABLED",
+            ),
+            E::Unproven => {
+                (forbidden, "公开的玩家ID不能证明账号归属，请联系管理员", "OWNER_UNPROVEN")
+            }
+            E::ConnectedElsewhere => {
+                (forbidden, "该游客正从其他网络连接，请先断开该连接", "NOT_CONNECTED_FROM_HERE")
+            }
+            E::TokenInvalid => (unauthorised, "访问令牌无效或已过期", "TOKEN_INVALID"),
+            E::RefreshTokenInvalid => {
+                (unauthorised, "刷新令牌无效或已过期", "REFRESH_TOKEN_INVALID")
+            }
+            E::RecoverFirst => (bad, RECOVER_FIRST, "VALIDATION_ERROR"),
+            E::StudioAccount => {
+                let text = "This account is managed by the game's own site. Change your name and log in there";
+                (forbidden, text, "EXTERNAL_LOGIN_ONLY")
+            }
+            E::AlreadyLinked => {
+                let text = "The guest of guestToken is already linked to another user";
+                (conflict, text, "ALREADY_LINKED")
+            }
+            E::BeingErased => (
+                conflict,
+                "This player is being erased. Try again in a few minutes",
+                "BEING_ERASED",
+            ),
+            E::NameUnprintable => (bad, "名称不能包含控制字符", "VALIDATION_ERROR"),
+            E::SelfBlock => (bad, "不能屏蔽自己", "CANNOT_BLOCK_YOURSELF"),
+            E::TooWide(_) => (bad, "网段范围过大", "NETWORK_TOO_WIDE"),
+            E::ReasonTooLong => (bad, "封禁原因过长", "REASON_TOO_LONG"),
+        };
+        Self::new(status, message, code)
+    }
+
+    fn from_store(error: StoreError, failed: (&'static str, &'static str)) -> Self {
+        let conflict = |text: &str, code| Self::new(StatusCode::CONFLICT, text, code);
+        let rejection = match error {
             StoreError::Rejected(rejection) => rejection,
             StoreError::NoCluster => return Self::unavailable(),
             StoreError::NoDatabase => return Self::no_database(),
@@ -203,12 +251,23 @@ impl ApiError {
                 Self::new(StatusCode::INSUFFICIENT_STORAGE, failed.0, rejection.code())
             }
             Rejection::NameInvalid => Self::validation("名称长度不能超过30个字符"),
+            Rejection::TokenRequired => Self::token_required(),
+            Rejection::BlocksFull => {
+                conflict(&format!("最多只能屏蔽{BLOCKS_MAX}名玩家"), rejection.code())
+            }
+            Rejection::BansFull => conflict("封禁列表已满", rejection.code()),
             Rejection::KeyReused => idempotency::reused(),
             other => {
                 log_limited!(error, other; rejection = %other, "a route's command was rejected unexpectedly");
                 Self::new(StatusCode::INTERNAL_SERVER_ERROR, failed.0, failed.1)
             }
         }
+    }
+}
+
+impl From<AccountError> for ApiError {
+    fn from(error: AccountError) -> Self {
+        Self::from_proposal(error, CHECK_FAILED)
     }
 }
 
@@ -253,7 +312,7 @@ mod tests {
             (rejected(Rejection::KeyReused), 422, "KEY_REUSED"),
             (rejected(Rejection::PlayerExists), 500, "FAILED"),
         ] {
-            let answer = ApiError::from_proposal(&error, ("text", "FAILED"));
+            let answer = ApiError::from_proposal(error.clone(), ("text", "FAILED"));
             assert_eq!((answer.status.as_u16(), answer.code), (status, code), "{error}");
             let retryable = answer.into_response().headers().contains_key(RETRY_AFTER);
             assert_eq!(retryable, status == 503, "{error}");

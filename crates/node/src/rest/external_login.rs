@@ -3,19 +3,11 @@
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Serialize;
-use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{
-    BansView, CreatePlayer, LinkPlayer, LogInLinked, Player, PlayerId, Rejection, RenamePlayer,
-    WallTime, linked_player,
-};
-use serverv2_raft::ProposeError;
-use serverv2_stores::accounts::StoreError;
+use serverv2_service::accounts::Name;
 use utoipa::ToSchema;
 
-use super::auth::{CHOSEN_NAME_UNITS_MAX, new_player_id};
 use super::body::{self, BodyFields, FieldValue};
 use super::error::{ApiError, ErrorBody, Success};
 use super::tokens::AuthResult;
@@ -32,6 +24,7 @@ struct ExternalLoginForm {
     #[schema(min_length = 1, max_length = 255)]
     external_id: String,
     /// The name that other players see. It replaces the current one, and is cut to 30 UTF-16 code units.
+    /// Control characters become spaces.
     #[schema(nullable = false)]
     name: Option<String>,
     /// The access token of a guest. On the first login, the user becomes that guest instead of a new player.
@@ -94,17 +87,12 @@ pub(super) async fn log_in(
         }
     };
     studio::check_id("externalId", external_id)?;
-    let name = optional_text(&body, "name")?.map(shortened).filter(|name| !name.is_empty());
-    let id = link(&app, external_id, optional_text(&body, "guestToken")?).await?;
+    let name = optional_text(&body, "name")?.and_then(Name::fitted);
+    let failed = |error| ApiError::from_proposal(error, FAILED);
+    let id =
+        app.service.link(external_id, optional_text(&body, "guestToken")?).await.map_err(failed)?;
     guard::check_limit_and_ban(&app, id)?;
-    let (player, lifetimes) = (account(&app, id, name).await?, app.settings.auth.lifetimes());
-    match app.accounts.store_link(id, external_id).await {
-        // The next login stores it.
-        Ok(()) | Err(StoreError::NoDatabase) => {}
-        Err(error) => return Err(ApiError::from_proposal(error, FAILED)),
-    }
-    let issued = app.cluster.propose(LogInLinked { player, lifetimes }, None).await;
-    let issued = issued.map_err(refusal)?.reply;
+    let issued = app.service.log_in_linked(id, external_id, name).await.map_err(failed)?;
     let (player_name, auth) = (&*issued.player.name, AuthResult::sign(&app, &issued));
     Ok(Success::response(None, ExternalLogin { player_id: id.as_str(), player_name, auth }))
 }
@@ -118,86 +106,4 @@ fn optional_text<'a>(body: &'a BodyFields, name: &str) -> Result<Option<&'a str>
         FieldValue::Absent | FieldValue::Other(_, false) => Ok(None),
         FieldValue::Other(..) => Err(ApiError::validation(format!("{name} must be a string"))),
     }
-}
-
-/// Cuts a name to the limit. A login must not fail because of the studio's longer names.
-fn shortened(name: &str) -> Arc<str> {
-    let mut units = 0;
-    let kept = name.trim().chars().take_while(|it| {
-        units += it.len_utf16();
-        units <= CHOSEN_NAME_UNITS_MAX
-    });
-    kept.collect::<String>().into()
-}
-
-/// Returns the player with this external id, after linking the guest or a new player if there is none.
-async fn link(app: &App, external_id: &str, guest: Option<&str>) -> Result<PlayerId, ApiError> {
-    let found = app.cluster.read_linearizable(|_, records| linked_player(records, external_id));
-    if let Some(id) = found.await.map_err(refusal)?.value {
-        return Ok(id);
-    }
-    let ban = app
-        .cluster
-        .read(|_, it| BansView::new(it).for_external_id(external_id, WallTime(wall_ms())));
-    if let Some((_, ban)) = ban.value {
-        return Err(ApiError::banned(&ban));
-    }
-    let stored = app.accounts.stored_link(external_id).await;
-    let player = match (stored.map_err(|error| ApiError::from_proposal(error, FAILED))?, guest) {
-        (Some(player), _) => player,
-        (None, Some(token)) => {
-            let claims = guard::verify_token(app, token).await;
-            let guest =
-                claims.and_then(|it| guard::check_proven(app, it.player).map(|()| it.player));
-            guest.map_err(|error| error.about("guestToken"))?
-        }
-        (None, None) if app.cluster.is_space_low() => return Err(ApiError::space_low()),
-        (None, None) => new_player_id()?,
-    };
-    let command = LinkPlayer { player, external_id: external_id.into() };
-    app.cluster.propose(command, None).await.map_err(refusal)?;
-    // A concurrent call may have linked another player.
-    let linked = app.cluster.read_linearizable(|_, records| linked_player(records, external_id));
-    linked.await.map_err(refusal)?.value.ok_or_else(ApiError::unavailable)
-}
-
-/// Returns the account with this name, and creates it if it does not exist.
-async fn account(app: &App, id: PlayerId, name: Option<Arc<str>>) -> Result<Player, ApiError> {
-    let failed = |error| ApiError::from_proposal(error, FAILED);
-    if app.cluster.read(|_, it| serverv2_machine::ErasuresView::new(it).contains(id)).value {
-        return Err(refusal(ProposeError::Rejected(Rejection::PlayerUnknown)));
-    }
-    let found = app.accounts.player(id).await;
-    if found == Err(StoreError::NoDatabase)
-        && let Some(seated) = app.cluster.read(|it, records| it.seated_account(records, id)).value
-    {
-        return Ok(seated);
-    }
-    let Some(player) = found.map_err(failed)? else {
-        let name = name.unwrap_or_else(|| format!("Player {}", &id.as_str()[..8]).into());
-        return match app.accounts.create_guest(CreatePlayer { player: id, name }, None).await {
-            Ok(created) => Ok(created),
-            // A concurrent call may have created it.
-            Err(error) => app.accounts.player(id).await.ok().flatten().ok_or_else(|| failed(error)),
-        };
-    };
-    match name.filter(|name| *name != player.name) {
-        Some(name) => {
-            app.accounts.rename(RenamePlayer { player: id, name }, None).await.map_err(failed)
-        }
-        None => Ok(player),
-    }
-}
-
-fn refusal(error: ProposeError) -> ApiError {
-    let (text, code) = match error {
-        ProposeError::Rejected(Rejection::PlayerExists) => {
-            ("The guest of guestToken is already linked to another user", "ALREADY_LINKED")
-        }
-        ProposeError::Rejected(Rejection::PlayerUnknown) => {
-            ("This player is being erased. Try again in a few minutes", "BEING_ERASED")
-        }
-        other => return ApiError::from_proposal(other, FAILED),
-    };
-    ApiError::new(StatusCode::CONFLICT, text, code)
 }

@@ -16,12 +16,11 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serverv2_base::system::random;
-use serverv2_config::GuestAuth;
 use serverv2_gateway::net::client;
 use serverv2_gateway::sockets::rate_limiter::RateSubject;
-use serverv2_machine::{GuestAccess, Player, PlayerId};
-use serverv2_service::access::{self, TokenRejection};
-use serverv2_service::bans;
+use serverv2_machine::{Player, PlayerId};
+use serverv2_service::accounts::AccountError;
+use serverv2_service::{access, bans};
 use serverv2_stores::accounts::expiry;
 use serverv2_stores::credentials::Claims;
 
@@ -101,25 +100,6 @@ pub(super) fn needs_token(app: &App, player: &Player) -> bool {
     access::needs_token(&app.cluster, player, app.settings.auth.guests, has_secret)
 }
 
-/// Refuses a permanent step for a player whose tokens may be a stranger's, because they go back to the public ID alone.
-pub(super) fn check_proven(app: &App, player: PlayerId) -> Result<(), ApiError> {
-    let is_unproven = app.cluster.read(|_, it| GuestAccess::of(it, player).is_unproven).value;
-    if is_unproven && app.settings.auth.guests != GuestAuth::Open {
-        Err(unproven())
-    } else {
-        Ok(())
-    }
-}
-
-/// The error for a permanent step that rests on a public ID.
-pub(super) fn unproven() -> ApiError {
-    ApiError::new(
-        StatusCode::FORBIDDEN,
-        "公开的玩家ID不能证明账号归属，请联系管理员",
-        "OWNER_UNPROVEN",
-    )
-}
-
 /// Authenticates a player, even a banned one, for access to their private data. An id is public, so it is never enough.
 pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
     token_owner(app, &parts.headers, id).await
@@ -128,7 +108,7 @@ pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, 
 /// Like [`owner`], for the export and the erasure of all their data.
 pub(super) async fn proven_owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
     let player = owner(app, parts, id).await?;
-    check_proven(app, player.id).map(|()| player)
+    Ok(app.service.check_proven(player.id).map(|()| player)?)
 }
 
 async fn token_owner(app: &App, headers: &HeaderMap, id: &str) -> Result<Player, ApiError> {
@@ -147,8 +127,8 @@ pub(super) async fn check_token_owner(
     headers: &HeaderMap,
     player: &Player,
 ) -> Result<(), ApiError> {
-    let text = bearer(headers).ok_or_else(token_required)?;
-    if verify_token(app, text).await?.player == player.id {
+    let text = bearer(headers).ok_or_else(ApiError::token_required)?;
+    if app.service.verify_token(text).await?.player == player.id {
         return Ok(());
     }
     Err(ApiError::new(
@@ -198,34 +178,15 @@ pub(super) fn registered(player: &Player) -> Result<(), ApiError> {
 
 /// Guards *token* and *session token*: returns the claims of the caller's token if it is valid.
 pub(super) async fn token(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
-    let claims = token_allowing_banned(app, headers).await?;
+    let claims = app.service.verify_token(bearer(headers).ok_or_else(token_missing)?).await?;
     check_limit_and_ban(app, claims.player)?;
     Ok(claims)
-}
-
-/// Like [`token`], but also accepts a banned player, who may still revoke their tokens.
-pub(super) async fn token_allowing_banned(
-    app: &App,
-    headers: &HeaderMap,
-) -> Result<Claims, ApiError> {
-    verify_token(app, bearer(headers).ok_or_else(token_missing)?).await
 }
 
 /// Returns the claims of the caller's token without checking for revocation.
 pub(super) fn signed_claims(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
     let text = bearer(headers).ok_or_else(token_missing)?;
-    app.tokens.access(text, random::wall_ms()).map_err(|_| token_invalid())
-}
-
-pub(super) async fn verify_token(app: &App, text: &str) -> Result<Claims, ApiError> {
-    let blacklist = app.blacklist.as_deref();
-    let verified = access::accept_shared(&app.tokens, &app.cluster, blacklist, text).await;
-    let claims = verified.map_err(|error| match error {
-        TokenRejection::Invalid | TokenRejection::Revoked => token_invalid(),
-        TokenRejection::Stale => ApiError::unavailable(),
-    })?;
-    record_visit(app, claims.player).await.map_err(|_| token_invalid())?;
-    Ok(claims)
+    app.tokens.access(text, random::wall_ms()).map_err(|_| AccountError::TokenInvalid.into())
 }
 
 /// Keeps a guest from expiring. Fails if they already have.
@@ -263,21 +224,8 @@ async fn is_valid_once_fresh(app: &App, authorization: HeaderValue) -> bool {
             .is_none_or(|claims| access::check_still_valid(&app.cluster, claims.token).is_ok())
 }
 
-/// The error for a registered player without a token.
-pub(super) fn token_required() -> ApiError {
-    ApiError::new(
-        StatusCode::UNAUTHORIZED,
-        "注册用户需要提供访问令牌",
-        "TOKEN_REQUIRED_FOR_REGISTERED_USER",
-    )
-}
-
 fn token_missing() -> ApiError {
     ApiError::new(StatusCode::UNAUTHORIZED, "访问令牌缺失", "TOKEN_MISSING")
-}
-
-fn token_invalid() -> ApiError {
-    ApiError::new(StatusCode::UNAUTHORIZED, "访问令牌无效或已过期", "TOKEN_INVALID")
 }
 
 /// Looks up the account with this public or secret ID.

@@ -8,7 +8,6 @@ use serverv2_machine::{ClientKey, KeyScope, ScopedKey};
 use sha2::{Digest, Sha256};
 use utoipa::IntoParams;
 
-use super::App;
 use super::error::ApiError;
 
 const HEADER: &str = "idempotency-key";
@@ -42,27 +41,6 @@ pub(super) fn key(headers: &HeaderMap, scope: KeyScope) -> Result<Option<ScopedK
     };
     let key = value.to_str().ok().and_then(parse_key).ok_or_else(malformed)?;
     Ok(Some(ScopedKey { scope, key }))
-}
-
-/// Like [`key`], for a request that goes through the Raft log. Also rejects a key that was used for a rename in the
-/// database.
-pub(super) async fn key_for_log(
-    app: &App,
-    headers: &HeaderMap,
-    scope: KeyScope,
-) -> Result<Option<ScopedKey>, ApiError> {
-    let key = key(headers, scope)?;
-    match &key {
-        Some(key) if app.accounts.has_stored_response(key).await => Err(reused()),
-        _ => Ok(key),
-    }
-}
-
-/// Returns whether a request with this key has already taken effect.
-pub(super) async fn is_retry(app: &App, key: Option<&ScopedKey>) -> bool {
-    let Some(key) = key else { return false };
-    app.cluster.read(|machine, _| machine.cached_reply_for_key(key).is_some()).value
-        || app.accounts.has_stored_response(key).await
 }
 
 /// Parses a bare or quoted key. Parameters after the closing quote are ignored (RFC 8941, 3.3.3).

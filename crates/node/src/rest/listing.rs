@@ -12,7 +12,7 @@ pub(super) async fn reader(app: &App, headers: &HeaderMap) -> Reader {
         return Reader::Studio;
     }
     let Some(token) = guard::bearer(headers) else { return Reader::Anybody };
-    guard::verify_token(app, token).await.map_or(Reader::Anybody, |it| Reader::Player(it.player))
+    app.service.verify_token(token).await.map_or(Reader::Anybody, |it| Reader::Player(it.player))
 }
 
 /// Returns what a reader gets of a player's list, or of the list of all.

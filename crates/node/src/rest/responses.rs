@@ -62,6 +62,18 @@ pub(super) struct NodeStarting(ErrorBody<'static>);
 #[expect(dead_code, reason = "describes `guard::token`")]
 pub(super) struct NoToken(ErrorBody<'static>);
 
+/// `ADMIN_REQUIRED`: the caller is not an admin.
+#[derive(IntoResponses)]
+#[response(status = 403)]
+#[expect(dead_code, reason = "describes `sessions::require_admin`")]
+pub(super) struct NotAdmin(ErrorBody<'static>);
+
+/// `CHECK_PLAYER_ERROR`: the caller could not be looked up.
+#[derive(IntoResponses)]
+#[response(status = 500)]
+#[expect(dead_code, reason = "describes `sessions::is_admin`")]
+pub(super) struct CallerLookupFailed(ErrorBody<'static>);
+
 /// The caller may not act as this player.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "describes `guard::smart`")]

@@ -1,4 +1,4 @@
-//! Issues secret ids, and lets one stand for its player's public id in any request and its response.
+//! Lets a secret id stand for its player's public id in any request and its response.
 //!
 //! Handlers see only public ids. The secret id that a request has presented is a task-local value, because it can be in
 //! the path, the query or the body.
@@ -8,14 +8,12 @@ use std::cell::Cell;
 use axum::Router;
 use axum::body::{Body, HttpBody as _, to_bytes};
 use axum::extract::Request;
-use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use serverv2_base::system::random;
 use serverv2_gateway::secret_id::Alias;
-use serverv2_machine::{AccessChange, ChangeAccess, DEFAULTS_LEVEL, PlayerId, ScopedKey, SecretId};
-use serverv2_raft::{Cluster, ProposeError};
+use serverv2_machine::{PlayerId, SecretId};
+use serverv2_raft::Cluster;
 use tower::ServiceExt as _;
 
 use super::App;
@@ -81,28 +79,9 @@ pub(super) fn presented(player: PlayerId) -> Option<SecretId> {
     PRESENTED.with(Cell::get).filter(|alias| alias.player == player).map(|alias| alias.secret)
 }
 
-/// Gives a player a new secret id, which the response then has in place of their public id. A retry with the same
-/// idempotency key gets the same one.
-pub(super) async fn issue(
-    app: &App,
-    player: PlayerId,
-    key: Option<&ScopedKey>,
-) -> Result<(), ProposeError> {
-    let nonce = key.map_or_else(|| random::nano_id().to_string(), |it| it.key.to_string());
-    let secret = app.codes.secret_id(player, nonce.as_bytes());
-    let change = AccessChange::AddSecret(secret.hash());
-    app.cluster.propose(ChangeAccess { player, change }, None).await?;
-    PRESENTED.with(|it| it.set(Some(Alias { secret, player })));
-    Ok(())
-}
-
-/// Returns whether secret ids are issued now.
-pub(super) fn are_issued(app: &App) -> bool {
-    app.settings.auth.guests.issues_secret_ids()
-        && app.cluster.read(|machine, _| machine.level()).value >= DEFAULTS_LEVEL
-}
-
-/// The error for a request that would not be safe below the feature level of secret ids.
-pub(super) fn not_upgraded() -> ApiError {
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "集群升级尚未完成，请稍后重试", "NOT_EVERYWHERE")
+/// Makes the response have a new secret id in place of its player's public id.
+pub(super) fn present(player: PlayerId, secret: Option<SecretId>) {
+    if let Some(secret) = secret {
+        PRESENTED.with(|it| it.set(Some(Alias { secret, player })));
+    }
 }

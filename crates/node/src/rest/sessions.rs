@@ -11,7 +11,7 @@ use axum::response::Response;
 use serde::Serialize;
 use serverv2_base::system::random;
 use serverv2_machine::limits::SESSIONS_PER_PLAYER_MAX;
-use serverv2_machine::{EndSessions, KeyScope, PlayerId, SessionId, SessionKey, SessionView};
+use serverv2_machine::{KeyScope, PlayerId, SessionId, SessionKey, SessionView};
 use serverv2_stores::credentials::Claims;
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -93,11 +93,7 @@ struct SessionMetadata {}
             status = 403, body = ErrorBody<'static>,
             description = "`INSUFFICIENT_PERMISSIONS`: the sessions belong to another player, and the caller is not an admin."
         ),
-        (
-            status = 500, body = ErrorBody<'static>,
-            description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up."
-        ),
-        responses::NoToken, responses::Unavailable,
+        responses::CallerLookupFailed, responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -270,12 +266,7 @@ struct Stats {
     get, path = "/stats", operation_id = "session_stats", tag = "Sessions",
     responses(
         (status = 200, description = "The session counts and limits.", body = Success<Stats>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
-        (
-            status = 500, body = ErrorBody<'static>,
-            description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up."
-        ),
-        responses::NoToken, responses::Unavailable,
+        responses::CallerLookupFailed, responses::NotAdmin, responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -310,12 +301,7 @@ struct CleanupResponse {
     post, path = "/cleanup", operation_id = "clean_up_sessions", tag = "Sessions",
     responses(
         (status = 200, description = "Success. The count is always 0.", body = Success<CleanupResponse>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
-        (
-            status = 500, body = ErrorBody<'static>,
-            description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up."
-        ),
-        responses::NoToken, responses::Unavailable,
+        responses::CallerLookupFailed, responses::NotAdmin, responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -331,18 +317,9 @@ async fn end_sessions(
     session: Option<SessionId>,
     failed: (&'static str, &'static str),
 ) -> Result<u32, ApiError> {
-    let key = idempotency::key_for_log(app, headers, KeyScope::Player(player)).await?;
-    // If this session still exists afterwards, the reply was the stored one for a different request with the same key.
-    let target = session.clone().filter(|_| key.is_some());
-    let target = target.map(|session| SessionKey { player, session });
-    let grace_ms = app.service.grace_ms();
-    let ended = app.cluster.propose(EndSessions { player, session, grace_ms }, key).await;
-    let ended = ended.map_err(|error| ApiError::from_proposal(&error, failed))?.reply.sessions;
-    let exists = |key| app.cluster.read(|machine, _| machine.session(key).is_some()).value;
-    if target.as_ref().is_some_and(exists) {
-        return Err(idempotency::reused());
-    }
-    Ok(ended)
+    let key = idempotency::key(headers, KeyScope::Player(player))?;
+    let ended = app.service.end_sessions(player, session, key).await;
+    ended.map_err(|error| ApiError::from_proposal(error, failed))
 }
 
 /// Returns the ID of the player in the path, if the caller is that player or an admin.
@@ -354,12 +331,8 @@ async fn authorise(app: &App, headers: &HeaderMap, player: &str) -> Result<Playe
     player.parse().map_err(|_| ApiError::validation("玩家ID格式不正确"))
 }
 
-pub(super) async fn require_admin(app: &App, headers: &HeaderMap) -> Result<(), ApiError> {
-    require_admin_id(app, headers).await.map(drop)
-}
-
 /// Returns the caller's player ID, or an error if they are not an admin.
-pub(super) async fn require_admin_id(app: &App, headers: &HeaderMap) -> Result<PlayerId, ApiError> {
+pub(super) async fn require_admin(app: &App, headers: &HeaderMap) -> Result<PlayerId, ApiError> {
     let claims = guard::token(app, headers).await?;
     if is_admin(app, &claims).await? {
         return Ok(claims.player);

@@ -1,14 +1,13 @@
-//! What the routes for a studio's own backend share: their secrets, and the ids and rights of the studio's users.
+//! What the routes for a studio's own backend share: their secrets, and the ids of the studio's users.
 
 use axum::http::{HeaderMap, StatusCode};
 use serverv2_config::Secret;
 use serverv2_machine::limits::EXTERNAL_ID_BYTES_MAX;
-use serverv2_machine::{PlayerId, external_id};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 
 use super::error::ApiError;
-use super::{App, guard};
+use super::guard;
 
 /// The setting with the backend's secret, for [`check_secret`].
 pub(super) const BACKEND: (&str, &str) = ("BACKEND_SECRET", "BACKEND_DISABLED");
@@ -46,15 +45,4 @@ pub(super) fn check_id(field: &str, id: &str) -> Result<(), ApiError> {
         return Ok(());
     };
     Err(ApiError::validation(format!("{field} {problem}")))
-}
-
-/// Refuses a player whose name and login belong to the studio.
-pub(super) fn check_own_account(app: &App, player: PlayerId) -> Result<(), ApiError> {
-    let is_linked = || app.cluster.read(|_, records| external_id(records, player).is_some()).value;
-    if app.settings.auth.is_external_login_only && is_linked() {
-        let text =
-            "This account is managed by the game's own site. Change your name and log in there";
-        return Err(ApiError::new(StatusCode::FORBIDDEN, text, "EXTERNAL_LOGIN_ONLY"));
-    }
-    Ok(())
 }

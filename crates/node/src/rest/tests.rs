@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, Method, Request, StatusCode};
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use serverv2_gateway::health::ReadinessState;
+use serverv2_stores::credentials::{CodeKey, signing_secret};
 use tower::ServiceExt;
 
 use super::App;
@@ -69,6 +70,10 @@ impl RestTestNode {
     pub(super) async fn with(flags: &[(&'static str, &str)]) -> Self {
         let node = testing::TestNode::start(flags).await;
         Self { service: service(&node.app), node }
+    }
+
+    pub(super) fn code_key(&self) -> CodeKey {
+        CodeKey::new(&signing_secret(&self.app().settings).unwrap())
     }
 
     pub(super) fn app(&self) -> &Arc<App> {

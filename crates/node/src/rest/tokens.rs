@@ -1,17 +1,14 @@
 //! `/api/v1/auth`: refreshing, verifying and revoking tokens (docs/protocol §1.6).
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Serialize;
 use serverv2_base::system::random;
-use serverv2_machine::{
-    Issued, KeyScope, Machine, Records, RefreshTokens, Rejection, RevokeToken, ScopedKey, TokenId,
-};
-use serverv2_stores::accounts::StoreError;
+use serverv2_machine::{Issued, KeyScope};
+use serverv2_service::accounts::AccountError;
 use serverv2_stores::credentials::{Claims, SignedPair};
 use utoipa::ToSchema;
 
@@ -22,10 +19,6 @@ use super::{body, guard, idempotency, language, responses};
 
 const REFRESH_FAILED: (&str, &str) = ("令牌刷新失败", "REFRESH_ERROR");
 const LOGOUT_FAILED: (&str, &str) = ("登出失败", "LOGOUT_ERROR");
-
-/// How long a logout waits for other nodes to apply it. This exceeds the maximum staleness, so a node that has not
-/// applied it by then accepts no tokens.
-pub(super) const LOGOUT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// An access token, the refresh token that renews it, and their player.
 #[derive(Serialize, ToSchema)]
@@ -113,69 +106,16 @@ pub(super) async fn refresh(
     let body = body::fields(&app, request, &["refreshToken", "isLink"]).await?;
     let text = body.text("refreshToken", "刷新令牌不能为空")?;
     let claims =
-        app.tokens.refresh(text, random::wall_ms()).map_err(|_| refresh_token_invalid())?;
+        app.tokens.refresh(text, random::wall_ms()).or(Err(AccountError::RefreshTokenInvalid))?;
     rate::count_player(&app, PlayerLimit::Requests, claims.player)?;
-    let key = idempotency::key_for_log(&app, &headers, KeyScope::Player(claims.player)).await?;
-    let keyed = key.is_some();
-    let (token, key) = match substitute(&app, &claims).await? {
-        Some((token, key)) => (token, Some(key)),
-        None => (claims.token, key),
-    };
+    let key = idempotency::key(&headers, KeyScope::Player(claims.player))?;
     let is_link = match body.get("isLink") {
         body::FieldValue::Text(text) => text == "true",
         other => *other == body::FieldValue::Other("boolean", true),
     };
-    let is_refused = app.cluster.read_linearizable(|machine, records| {
-        let is_retry = key.as_ref().is_some_and(|key| machine.cached_reply_for_key(key).is_some());
-        machine.is_login_ended(records, claims.player, (claims.token, claims.issued_s))
-            || is_link && !is_retry && machine.is_used(records, token, app.cluster.log_time())
-    });
-    if is_refused.await.map_err(|error| ApiError::from_proposal(&error, REFRESH_FAILED))?.value {
-        return Err(refresh_token_invalid());
-    }
-    let refresh = RefreshTokens {
-        player: claims.player,
-        token,
-        remaining_ms: claims.remaining_ms,
-        lifetimes: app.settings.auth.lifetimes(),
-    };
-    let issued = app.accounts.refresh_tokens(refresh, key).await.map_err(|error| match error {
-        StoreError::Rejected(Rejection::TokenReused) => {
-            tracing::warn!(player.id = %claims.player, "a refresh token was used twice");
-            refresh_token_invalid()
-        }
-        StoreError::Rejected(
-            Rejection::PlayerUnknown | Rejection::TokenRevoked | Rejection::RevocationsFull,
-        ) => refresh_token_invalid(),
-        error => ApiError::from_proposal(error, REFRESH_FAILED),
-    })?;
-    // Detect a stored response to a different token with the same key.
-    let next = issued.pair.refresh;
-    if keyed && (next == claims.token || next.family() != claims.token.family()) {
-        return Err(idempotency::reused());
-    }
+    let issued = app.service.refresh(&claims, is_link, key).await;
+    let issued = issued.map_err(|error| ApiError::from_proposal(error, REFRESH_FAILED))?;
     Ok(Success::response(Some("令牌刷新成功"), AuthResult::sign(&app, &issued)))
-}
-
-/// Handles a refresh token from after the backup that this cluster was restored from. Returns the token to exchange in
-/// its place, and the key that identifies a retry.
-async fn substitute(app: &App, claims: &Claims) -> Result<Option<(TokenId, ScopedKey)>, ApiError> {
-    let Ok(key) = format!("restored-{}", claims.token).parse() else { return Ok(None) };
-    let key = ScopedKey { scope: KeyScope::Player(claims.player), key };
-    let find = |machine: &Machine, records: &dyn Records| {
-        machine.substitute_refresh_token(records, (claims.token, claims.issued_s), &key)
-    };
-    if app.cluster.read(find).value.is_none() {
-        return Ok(None);
-    }
-    // This node may only be lagging.
-    let found = app.cluster.read_linearizable(find).await;
-    let found = found.map_err(|error| ApiError::from_proposal(&error, REFRESH_FAILED))?;
-    Ok(found.value.map(|token| (token, key)))
-}
-
-fn refresh_token_invalid() -> ApiError {
-    ApiError::new(StatusCode::UNAUTHORIZED, "刷新令牌无效或已过期", "REFRESH_TOKEN_INVALID")
 }
 
 #[derive(Serialize, ToSchema)]
@@ -209,32 +149,11 @@ pub(super) async fn logout(
     State(app): State<Arc<App>>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let message = language::text("登出成功");
-    let done = || json(StatusCode::OK, &LoggedOut { success: true, message });
-    let Claims { player, token, remaining_ms, .. } = guard::signed_claims(&app, &headers)?;
-    let key = idempotency::key_for_log(&app, &headers, KeyScope::Player(player)).await?;
-    let keyed = key.is_some();
-    let retried =
-        |key| app.cluster.read(|machine, _| machine.cached_reply_for_key(key).is_some()).value;
-    if key.as_ref().is_none_or(|key| !retried(key)) {
-        guard::token_allowing_banned(&app, &headers).await?;
-    }
-    let revoke = RevokeToken { token, remaining_ms };
-    let committed = app.cluster.propose(revoke, key).await;
-    let index = committed.map_err(|error| ApiError::from_proposal(&error, LOGOUT_FAILED))?.index;
-    // The reply was a stored one: this key was used to revoke a different token.
-    if keyed && !app.cluster.read(|machine, records| machine.is_revoked(records, token)).value {
-        return Err(idempotency::reused());
-    }
-    if let Some(blacklist) = &app.blacklist {
-        // Do not wait for Redis. A failed write is retried later.
-        let blacklist = Arc::clone(blacklist);
-        tokio::spawn(async move { blacklist.write(token, remaining_ms).await });
-    }
-    if !app.cluster.applied_everywhere(index, LOGOUT_TIMEOUT).await {
-        tracing::debug!(raft.index = index, "some nodes did not confirm a logout in time");
-    }
-    Ok(done())
+    let claims = guard::signed_claims(&app, &headers)?;
+    let key = idempotency::key(&headers, KeyScope::Player(claims.player))?;
+    let done = app.service.log_out(guard::bearer(&headers).unwrap_or_default(), &claims, key).await;
+    done.map_err(|error| ApiError::from_proposal(error, LOGOUT_FAILED))?;
+    Ok(json(StatusCode::OK, &LoggedOut { success: true, message: language::text("登出成功") }))
 }
 
 #[derive(Serialize, ToSchema)]

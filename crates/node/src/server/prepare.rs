@@ -79,7 +79,9 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
     find_nodejs(settings);
     let engines = Engines::load_with(settings.packs_dir.as_deref(), settings.mode == Mode::Dev);
     let engines = problems.keep(engines);
-    problems.keep(engines.as_ref().map(|it| check_first_pack(settings, it)).transpose());
+    // A node with data may have stored its pack already.
+    let new_engines = engines.as_ref().filter(|_| !has_data(settings));
+    problems.keep(new_engines.map(check_first_pack).transpose());
     let mailer = problems.keep(Mailer::new(&settings.mail));
     problems.keep(settings.database.target.as_ref().map(check_target).transpose());
     problems.keep(check_data_dir(settings));
@@ -93,16 +95,24 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
     }
 }
 
-/// Checks the pack that a new cluster would deploy. A node with data may have it stored already.
-fn check_first_pack(settings: &Settings, engines: &Engines) -> Result<(), EnginesError> {
-    let has_data = serverv2_raft::written_paths(&settings.data_dir).iter().any(|it| it.exists());
-    match engines.packs().first().map(|pack| engines.check_first(pack)) {
-        Some(Err(error)) if has_data => {
-            warn!(%error, "the first pack in PACKS_DIR has a mistake: run `serverv2 rules test` on it");
-            Ok(())
-        }
-        checked => Ok(checked.unwrap_or(Ok(()))?),
+/// Like [`prepare`], for `config check`. Also warns of a first pack that would stop a node without data.
+pub fn check(settings: &Settings) -> Result<(), UnusableSettings> {
+    let Prepared { engines, .. } = prepare(settings)?;
+    if has_data(settings)
+        && let Err(error) = check_first_pack(&engines)
+    {
+        warn!(%error, "the first pack in PACKS_DIR has a mistake: run `serverv2 rules test` on it");
     }
+    Ok(())
+}
+
+fn has_data(settings: &Settings) -> bool {
+    serverv2_raft::written_paths(&settings.data_dir).iter().any(|it| it.exists())
+}
+
+/// Checks the pack that a new cluster would deploy.
+fn check_first_pack(engines: &Engines) -> Result<(), EnginesError> {
+    Ok(engines.packs().first().map_or(Ok(()), |pack| engines.check_first(pack))?)
 }
 
 /// Probes the executables of Node.js. One that cannot be used stops the node only if rules need it.

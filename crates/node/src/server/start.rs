@@ -77,6 +77,14 @@ pub fn start(
     Box::pin(assemble(settings, prepared, readiness, connections))
 }
 
+/// Stops the Raft node if a step of the start has failed.
+async fn or_shut_down<T, E>(cluster: &Cluster, result: Result<T, E>) -> Result<T, E> {
+    if result.is_err() {
+        cluster.shutdown().await;
+    }
+    result
+}
+
 async fn assemble(
     settings: Settings,
     prepared: Prepared,
@@ -104,10 +112,7 @@ async fn assemble(
     })
     .await?;
     reports::restore::pause_clocks(&cluster);
-    if let Err(error) = cluster.reach_served_level().await {
-        cluster.shutdown().await;
-        return Err(error.into());
-    }
+    or_shut_down(&cluster, cluster.reach_served_level().await).await?;
     let pack_source = Arc::new(cluster.clone());
     let source = Arc::downgrade(&pack_source);
     nodejs::stop_only_for(Box::new(move |bundle| {
@@ -127,17 +132,11 @@ async fn assemble(
     let gateway_settings = gateway_settings(&settings, &connections);
     let codes = Arc::new(CodeKey::new(&secret));
     let refuses_open_guests = settings.auth.guests == GuestAuth::Unset;
-    if refuses_open_guests && let Err(error) = check_adoption(&cluster, &settings.database).await {
-        cluster.shutdown().await;
-        return Err(error.into());
+    if refuses_open_guests {
+        or_shut_down(&cluster, check_adoption(&cluster, &settings.database).await).await?;
     }
-    let opened = match accounts::open(&cluster, &settings.database, codes.clone()).await {
-        Ok(opened) => opened,
-        Err(error) => {
-            cluster.shutdown().await;
-            return Err(error.into());
-        }
-    };
+    let opened = accounts::open(&cluster, &settings.database, codes.clone()).await;
+    let opened = or_shut_down(&cluster, opened).await?;
     let expiry_ms = settings.auth.guest_expiry_ms;
     tokio::spawn(accounts::expiry::run(cluster.clone(), opened.database.clone(), expiry_ms));
     let open_guests = OpenGuests::new(cluster.clone(), opened.database.clone());
@@ -152,9 +151,8 @@ async fn assemble(
         done = reports::restore::complete(cluster.clone(), reports.database.clone()) => done,
         _ = cluster.stopped() => return Err(ServerStartError::Stopped),
     };
-    if refuses_open_guests && let Err(error) = open_guests.check_none().await {
-        cluster.shutdown().await;
-        return Err(error.into());
+    if refuses_open_guests {
+        or_shut_down(&cluster, open_guests.check_none().await).await?;
     }
     rehearsal::forbid(&settings.data_dir).map_err(ServerStartError::Rehearsal)?;
     let address = settings.redis.address.clone();
@@ -164,28 +162,23 @@ async fn assemble(
         .redis
         .session_tokens
         .then(|| MirrorTokenSigner { keys: tokens.clone(), accounts: accounts.clone() });
-    let mirror = match open_mirror(redis.as_ref(), &cluster, &settings, signer).await {
-        Ok(mirror) => mirror,
-        Err(error) => {
-            cluster.shutdown().await;
-            return Err(error.into());
-        }
-    };
+    let mirror = open_mirror(redis.as_ref(), &cluster, &settings, signer).await;
+    let mirror = or_shut_down(&cluster, mirror).await?;
     if let (Some(blacklist), Some(mirror)) = (&blacklist, &mirror) {
         tokio::spawn(blacklist.clone().run_sync(cluster.clone(), mirror.clone()));
     }
     let stores = Stores {
         accounts: accounts.clone(),
         reports: reports.clone(),
-        codes: codes.clone(),
-        blacklist: blacklist.clone(),
+        codes,
+        tokens: tokens.clone(),
+        blacklist,
         mirror_changes: mirror.as_ref().map(|mirror| mirror.dirty()),
     };
     let service =
         Service::start(&cluster, feed, engines.clone(), stores, &emit_batcher(), settings.clone())
             .map_err(ServerStartError::Workers)?;
-    let gateway =
-        Gateway::start(service.clone(), tokens.clone(), blacklist.clone(), gateway_settings);
+    let gateway = Gateway::start(service.clone(), gateway_settings);
     if let Some(mirror) = &mirror {
         mirror.start(service.delivered.clone(), service.host.clone());
     }
@@ -231,10 +224,8 @@ async fn assemble(
         bodies: BodyBudget::default(),
         accounts,
         open_guests,
-        codes,
         mailer: mailer.with_history(history.clone()),
         redis,
-        blacklist,
         mirror,
         registration,
         condition,

@@ -112,8 +112,7 @@ pub(super) async fn add_time(
     let seats: String = seats.map(|is_named| if is_named { '1' } else { '0' }).collect();
     let key =
         idempotency::key(&headers, KeyScope::Address(format!("{room} {seconds} {seats}").into()))?;
-    app.service.load_battle(room).await;
-    app.cluster.propose(AddTime { room, players, ms }, key).await.map_err(refusal)?;
+    app.service.add_time(AddTime { room, players, ms }, key).await.map_err(refusal)?;
     by.record(&app, &format!("{seconds} s were added in room {room}"));
     let mut battle = battles::find(&app, room).await?;
     // The row of a correspondence battle gets the deadlines a moment later.

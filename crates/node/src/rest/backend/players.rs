@@ -7,13 +7,12 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_machine::limits::HOLIDAY_MAX_MS;
-use serverv2_machine::{EndLogins, PlayerId, SetHoliday, external_id};
+use serverv2_machine::{PlayerId, external_id};
 use utoipa::ToSchema;
 
 use super::battles::time_of;
 use super::request::{self, NamedPlayer, Refused, refusal};
 use crate::rest::error::{ApiError, Success};
-use crate::rest::tokens::LOGOUT_TIMEOUT;
 use crate::rest::{App, Operator, responses};
 
 /// Up to eight players.
@@ -72,13 +71,7 @@ async fn set_holiday(
 ) -> Result<Response, ApiError> {
     let mut battles = 0;
     for player in existing(app, named).await? {
-        battles += app
-            .cluster
-            .propose(SetHoliday { player, ms }, None)
-            .await
-            .map_err(refusal)?
-            .reply
-            .affected;
+        battles += app.service.set_holiday(player, ms).await.map_err(refusal)?;
         let verb = if ms > 0 { "paused" } else { "resumed" };
         by.record(app, &format!("the correspondence clocks of player {player} were {verb}"));
     }
@@ -151,13 +144,8 @@ pub(super) async fn log_out(
     request: Request,
 ) -> Result<Response, ApiError> {
     let PlayersForm { players } = request::read(&app, request).await?;
-    let (mut sessions, mut index) = (0, 0);
-    for player in existing(&app, &players).await? {
-        let command = EndLogins { player, grace_ms: app.service.grace_ms() };
-        let ended = app.cluster.propose(command, None).await.map_err(refusal)?;
-        (sessions, index) = (sessions + ended.reply.sessions, ended.index);
-        by.record(&app, &format!("all logins of player {player} were ended"));
-    }
-    app.cluster.applied_everywhere(index, LOGOUT_TIMEOUT).await;
+    let record = |player| by.record(&app, &format!("all logins of player {player} were ended"));
+    let ended = app.service.end_logins(existing(&app, &players).await?, record).await;
+    let sessions = ended.map_err(refusal)?;
     Ok(Success::response(None, LoginsEnded { sessions }))
 }

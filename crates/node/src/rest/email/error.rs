@@ -5,18 +5,16 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serverv2_machine::Rejection;
+use serverv2_service::accounts::AccountError;
 use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
 
-use crate::rest::error::{ApiError, ErrorBody, json};
+use crate::rest::error::{ApiError, ErrorBody, RECOVER_FIRST, json};
+use crate::rest::language;
 use crate::rest::rate::TooMany;
 use crate::rest::responses::always_false;
-use crate::rest::{guard, language};
 
 pub(super) const CODE_INVALID: &str = "验证码无效或已过期";
-pub(super) const EMAIL_TAKEN: &str = "该邮箱已被其他玩家绑定";
-pub(super) const EMAIL_UNBOUND: &str = "该邮箱未绑定任何玩家账户";
-pub(super) const PLAYER_UNKNOWN: &str = "玩家不存在";
 const FAILED: &str = "服务器内部错误";
 /// The wait in seconds that is reported to clients. It is always the same (docs/protocol §1.7).
 const RETRY_AFTER_S: u32 = 60;
@@ -95,7 +93,7 @@ impl EmailRouteError {
     }
 
     /// Converts a proposal error for which the route has no specific message.
-    pub(super) fn proposal(error: StoreError) -> Self {
+    pub(super) fn proposal(error: impl Into<AccountError>) -> Self {
         let error = ApiError::from_proposal(error, (FAILED, ""));
         if error.status() == StatusCode::INTERNAL_SERVER_ERROR {
             return Self::plain(StatusCode::INTERNAL_SERVER_ERROR, FAILED);
@@ -130,22 +128,16 @@ pub(super) fn lookup_error(error: StoreError) -> EmailRouteError {
     }
 }
 
-/// Converts an error from binding an email address or recovering an account.
-pub(super) fn login_error(error: impl Into<StoreError>) -> EmailRouteError {
-    match error.into() {
-        StoreError::Rejected(Rejection::CodeInvalid) => {
-            EmailRouteError::plain(StatusCode::BAD_REQUEST, CODE_INVALID)
+impl From<AccountError> for EmailRouteError {
+    fn from(error: AccountError) -> Self {
+        let not_found = |text| Self::plain(StatusCode::NOT_FOUND, text);
+        match error.rejection() {
+            Some(Rejection::CodeInvalid) => Self::validation(CODE_INVALID),
+            Some(Rejection::EmailTaken) => Self::validation("该邮箱已被其他玩家绑定"),
+            Some(Rejection::EmailUnbound) => not_found("该邮箱未绑定任何玩家账户"),
+            Some(Rejection::PlayerUnknown) => not_found("玩家不存在"),
+            _ if matches!(error, AccountError::RecoverFirst) => Self::validation(RECOVER_FIRST),
+            _ => Self::proposal(error),
         }
-        StoreError::Rejected(Rejection::PlayerUnknown) => {
-            EmailRouteError::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN)
-        }
-        StoreError::Rejected(Rejection::TokenRequired) => guard::token_required().into(),
-        StoreError::Rejected(Rejection::EmailTaken) => {
-            EmailRouteError::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
-        }
-        StoreError::Rejected(Rejection::EmailUnbound) => {
-            EmailRouteError::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
-        }
-        other => EmailRouteError::proposal(other),
     }
 }

@@ -7,9 +7,9 @@ use axum::response::IntoResponse;
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use serverv2_machine::{CodeLimits, CreateCode, Purpose, Rejection};
-use serverv2_raft::ProposeError;
+use serverv2_service::accounts::AccountError;
 
-use super::login_error;
+use super::EmailRouteError;
 use crate::rest::tests::{RestTestNode, TestResponse};
 
 const SEND: &str = "/api/v1/email/send-verification-code";
@@ -51,7 +51,7 @@ fn assert_plain_error(response: &TestResponse, status: u16, message: &str) {
 async fn insert_code(node: &RestTestNode, email: &str, purpose: Purpose, player: &str) {
     let email = email.parse().unwrap();
     let create = CreateCode {
-        hash: node.app().codes.hash(&email, purpose, CODE),
+        hash: node.code_key().hash(&email, purpose, CODE),
         email,
         purpose,
         player: player.parse().ok(),
@@ -309,7 +309,7 @@ async fn rejections_after_guard_map_to_same_errors() {
                 "code": "CLUSTER_UNAVAILABLE"}),
         ),
     ] {
-        let response = login_error(ProposeError::Rejected(rejection)).into_response();
+        let response = EmailRouteError::from(AccountError::from(rejection)).into_response();
         assert_eq!(response.status(), status, "{body}");
         let bytes = response.into_body().collect().await.unwrap().to_bytes();
         assert_eq!(serde_json::from_slice::<Value>(&bytes).unwrap(), body);

@@ -106,7 +106,7 @@ async fn search_finds_player_by_substring_right_after_rename() {
 async fn registered(node: &RestTestNode, email: &str) -> String {
     let id = node.guest().await;
     let (email, purpose, player) = (email.parse().unwrap(), Purpose::Bind, id.parse().unwrap());
-    let hash = node.app().codes.hash(&email, purpose, "123456");
+    let hash = node.code_key().hash(&email, purpose, "123456");
     let limits = CodeLimits { per_address: 0, per_source: 0 };
     let (source, email_again) = ("test".into(), Email::clone(&email));
     let create = CreateCode { email, purpose, player: Some(player), source, hash, limits };
