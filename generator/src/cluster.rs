@@ -193,7 +193,7 @@ impl Draw<'_> {
         let now = WallTime(self.machine.last_at().0);
         let result = self.end_battle().and_then(|EndBattle { room, outcome, .. }| {
             let told = BattleResult { outcome: self.of([None, Some(outcome)]), reason: None };
-            Some(ResultRecord::released(
+            Some(ResultRecord::derived(
                 room,
                 &self.machine.room(room)?.setup.player_ids(),
                 &told,

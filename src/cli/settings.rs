@@ -112,7 +112,7 @@ fn list_warnings(settings: &Settings) -> String {
 
 /// Returns the reasons for which a node would not start.
 fn find_problems(settings: &Settings) -> Vec<String> {
-    let mut problems = Vec::from_iter(server::prepare(settings).err().map(|it| it.to_string()));
+    let mut problems = Vec::from_iter(server::check(settings).err().map(|it| it.to_string()));
     let checks = async {
         let (services, guests) = (server::check_services(settings), open_guests::refusal(settings));
         tokio::join!(services, guests, warn_of_older_cluster(&settings.data_dir))

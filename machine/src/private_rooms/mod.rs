@@ -157,7 +157,7 @@ impl PrivateRoomResult {
     pub fn to_record(&self) -> ResultRecord {
         self.record.as_deref().cloned().unwrap_or_else(|| {
             let told = BattleResult { outcome: self.outcome, reason: None };
-            ResultRecord::released(self.room, &self.players, &told, self.at)
+            ResultRecord::derived(self.room, &self.players, &told, self.at)
         })
     }
 }

@@ -2,7 +2,7 @@
 //! Everything that tells a result reads this record.
 //!
 //! A new field is an [`Added`] at the end of [`ResultRecord`] or [`ResultSeat`]. The compiler then asks for it in three
-//! functions of this file: `released` (the default), `result_in` (the value, through [`Added::at_level`]) and
+//! functions of this file: `derived` (the default), `result_in` (the value, through [`Added::at_level`]) and
 //! `anonymise`.
 
 pub(crate) mod status;
@@ -77,7 +77,7 @@ pub struct ResultSeat {
     pub player: PlayerId,
     /// Their name at the start.
     pub name: Arc<str>,
-    /// `None` in a result that is [derived](ResultRecord::released).
+    /// `None` in a result that is [derived](ResultRecord::derived).
     pub status: Option<SeatStatus>,
     /// The rating before the battle and after it, if the battle was rated.
     pub rating: Option<(u32, Rating)>,
@@ -86,7 +86,7 @@ pub struct ResultSeat {
 impl ResultRecord {
     /// Derives a result from what a room, a report or an event has, for a battle without a record: it ended below feature
     /// level 14, or its record has expired.
-    pub fn released(
+    pub fn derived(
         room: RoomId,
         players: &Seats<PlayerId>,
         told: &BattleResult,

@@ -29,7 +29,7 @@ impl Machine {
     fn derived_result(&self, records: &dyn Records, id: RoomId) -> Option<ResultRecord> {
         if let Some(row) = CorrespondenceView::new(records).get(id) {
             let (told, ended) = row.end?;
-            let mut record = ResultRecord::released(id, &row.players, &told, ended);
+            let mut record = ResultRecord::derived(id, &row.players, &told, ended);
             record.seats.iter_mut().zip(row.names).for_each(|(seat, name)| seat.name = name);
             (record.rule_set, record.started) = (Some(row.rule_set), row.started);
             return Some(ResultRecord { is_correspondence: true, is_scripted: true, ..record });

@@ -13,7 +13,7 @@ fn commands(room: RoomId) -> [(&'static str, Command); 5] {
     let outcome = Some(Outcome::new(2, Some(Seat::A), EndReason::Rules));
     let (told, at) = (BattleResult { outcome, reason: Some("mate".into()) }, WallTime(9));
     let lost = "lost-________________".parse().unwrap();
-    let mut result = ResultRecord::released(lost, &[ann, bob].into(), &told, at);
+    let mut result = ResultRecord::derived(lost, &[ann, bob].into(), &told, at);
     result.seats[Seat::A].rating = Some((1184, Rating::new(at)));
     result.seats[Seat::B].status = Some(SeatStatus::Erased);
     let protections = vec![

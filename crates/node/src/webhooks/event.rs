@@ -178,8 +178,8 @@ fn battle_data(
             (NEWS, json!(NewsData { battle, player, name }))
         }
         WebhookEvent::Ended(told) => {
-            let record = record
-                .unwrap_or_else(|| ResultRecord::released(room, &players, told, webhook.wall));
+            let record =
+                record.unwrap_or_else(|| ResultRecord::derived(room, &players, told, webhook.wall));
             let mut result = WireResult::from(&record);
             let data = EndData {
                 battle,

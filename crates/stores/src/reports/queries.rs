@@ -251,7 +251,7 @@ impl Report {
         let ids =
             Seats::new(players.iter().map(|it| it.player.parse().ok()).collect::<Option<_>>()?)?;
         let told = BattleResult { outcome, reason: Some(reason) };
-        let mut record = ResultRecord::released(room, &ids, &told, self.end.as_ref()?.at);
+        let mut record = ResultRecord::derived(room, &ids, &told, self.end.as_ref()?.at);
         record
             .seats
             .iter_mut()
