@@ -218,7 +218,7 @@ impl Cluster {
 
     /// Returns the active feature level, without reading the state.
     pub fn level(&self) -> u32 {
-        self.0.shared_state.roster().nodes.level()
+        self.0.shared_state.level()
     }
 
     /// Returns the other live nodes.
