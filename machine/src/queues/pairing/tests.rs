@@ -1,6 +1,7 @@
 //! Tests of matchmaking with inconsistent state, as restored from a corrupt snapshot.
 
 use super::*;
+use crate::RATING_START;
 use crate::battles::input::{Clocks, Digest};
 use crate::clock::WallTime;
 use crate::ids::{Incarnation, NodeId, RequestId};
