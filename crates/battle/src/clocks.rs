@@ -160,7 +160,7 @@ impl Clocks {
             if !self.animations.is_empty() {
                 return;
             }
-            self.run_deferred();
+            self.run_deferred(until);
             from = until;
         }
         for seat in self.seats.iter_mut().filter(|seat| seat.phase == TimerPhase::Running) {
@@ -181,7 +181,7 @@ impl Clocks {
         }
         self.deferred = active_seats.into();
         if self.animations.is_empty() {
-            self.run_deferred();
+            self.run_deferred(self.settled);
         }
     }
 
@@ -190,7 +190,7 @@ impl Clocks {
         self.seats[seat].phase = TimerPhase::Paused;
         self.deferred[seat] = true;
         if self.animations.is_empty() {
-            self.run_deferred();
+            self.run_deferred(self.settled);
         }
     }
 
@@ -200,7 +200,7 @@ impl Clocks {
         self.paused_ms = 0;
     }
 
-    fn run_deferred(&mut self) {
+    fn run_deferred(&mut self, now: LogTime) {
         let deferred = std::mem::take(&mut self.deferred);
         for (seat, &is_running) in self.seats.iter_mut().zip(deferred.iter()) {
             if is_running {
@@ -210,7 +210,7 @@ impl Clocks {
                 let limit = with_added(limit, std::mem::take(&mut seat.added_ms));
                 seat.turn_ms = if seat.has_left { 0 } else { limit };
                 seat.end_choice(self.has_readings);
-                seat.changed_at = self.settled;
+                seat.changed_at = now;
                 seat.phase = TimerPhase::Running;
             }
         }
@@ -343,7 +343,7 @@ impl Clocks {
         let before = self.animations.len();
         self.animations.retain(|animation| animation.id != id);
         if before > 0 && self.animations.is_empty() {
-            self.run_deferred();
+            self.run_deferred(self.settled);
         }
     }
 

@@ -253,10 +253,10 @@ test('no turn times out while the node of its player hangs', async t => {
   const [players, words] = [await writers(nodes[leader - 1], hung), []]
   await meet(players, 'quick')
   await write(players, words)
-  const from = players[0].events.length
   hung.signal('SIGSTOP')
-  const isPaused = () => players[0].heard('timerSnapshot', from).some(({ snapshots }) => snapshots[0].hasActiveAnimations)
-  await players[0].until('a pause', isPaused)
+  await until('the deadline', async () => (await players[0].ok('getAllPlayerTimerStates'))[1].remainingTurnTime === 0)
+  // A timeout that did not wait for the node would be committed meanwhile.
+  await sleep(2500)
   players[1] = await moved(players[1], nodes[leader - 1])
   await write(players, words)
 })
