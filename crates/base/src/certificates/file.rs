@@ -219,7 +219,7 @@ mod tests {
     fn damaged_chain_is_never_read_in_part() {
         let (first, two) = (certificate().pem(), certificate());
         let second = two.pem();
-        for length in "-----BEGIN CERTIFICATE-".len()..second.trim_end().len() {
+        for length in "-----B".len()..second.trim_end().len() {
             assert_eq!(count(format!("{first}{}", &second[..length])), None, "{length}");
         }
         let lines: Vec<&str> = second.lines().collect();
@@ -229,12 +229,17 @@ mod tests {
         }
         for joined in [
             format!("{}{second}", first.trim_end()),
-            format!("{first}\u{feff}{second}"),
+            format!("{first}{}", second.replace("-----", "—–")),
             format!("{first}  {second}"),
             format!("{first}{}", second.replace('\n', "\\n")),
         ] {
             assert_eq!(count(&joined), None, "{joined}");
         }
         assert_eq!(count([first.as_bytes(), two.der()].concat()), None);
+        let wide: Vec<u8> = second.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(count([first.as_bytes(), &wide].concat()), None);
+        for between in ["\u{feff}".as_bytes(), b"friendlyName: M\xfcller\n"] {
+            assert_eq!(count([first.as_bytes(), between, second.as_bytes()].concat()), Some(2));
+        }
     }
 }

@@ -90,23 +90,6 @@ fn error_names_the_invalid_file() {
     assert!(issue::create_ca(ours.path()).unwrap_err().to_string().contains("already exists"));
 }
 
-#[test]
-fn chain_is_read_whole_or_refused() {
-    let pem = fs::read(new_ca().path().join(CA_FILE)).unwrap();
-    let text = String::from_utf8(pem.clone()).unwrap();
-    let wide = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for (second, expected) in [
-        (format!("\u{feff}{text}").into_bytes(), Some(2)),
-        ([b"friendlyName: M\xfcller\n", &pem[..]].concat(), Some(2)),
-        (wide, None),
-        (text.replace("-----", "—–").into_bytes(), None),
-        (pem[..9].to_vec(), None),
-    ] {
-        let chain = CertificateFile::parse(Path::new("chain"), &[&pem[..], &second].concat());
-        assert_eq!(chain.ok().map(|it| it.certificates().unwrap().len()), expected);
-    }
-}
-
 #[tokio::test]
 async fn session_without_certificates_has_a_binding_of_its_own() {
     let ca = new_ca();
