@@ -113,6 +113,47 @@ test('a client that was away at the end is told the result once, and can play ag
   assert.equal(ann.ends.length, 1)
 })
 
+/** Surrenders with `choose`, and loses the connection before any answer. Returns once the server has ended the battle. */
+async function chooseWithoutAck(ann, bob) {
+  const { socket } = ann.network
+  socket.onack = socket.onevent = () => {}
+  const closed = bob.next('roomClosed')
+  const chosen = ann.choose({ type: 'surrender', player: ann.playerId })
+  await closed
+  ann.goOffline()
+  return { chosen }
+}
+
+test('choose says that a choice was played although the end has overtaken its ack', async () => {
+  const [ann, bob] = await fighting()
+  const { chosen } = await chooseWithoutAck(ann, bob)
+  ann.goOnline()
+  assert.equal(await within('the ack', chosen), true)
+})
+
+test('a choice whose ack was lost is not repeated in the next battle', async () => {
+  const [ann, bob] = await fighting()
+  const { chosen } = await chooseWithoutAck(ann, bob)
+  const rejected = assert.rejects(chosen, { code: 'OUTCOME_UNKNOWN' })
+  const other = await Client.create(server.url, { playerId: ann.playerId, sessionId: ann.sessionId, token: ann.token })
+  await Promise.all([other, bob].flatMap(guest => [guest.next('choose'), guest.queue()]))
+  other.close()
+  ann.goOnline()
+  await within('the rejection', rejected)
+})
+
+test('choose says that a choice was not played if it was lost before the end', async () => {
+  const [ann, bob] = await fighting()
+  const lost = []
+  ann.network.socket.packet = ({ data }) => lost.push(data?.[0])
+  const chosen = ann.choose(ann.status.choices[0])
+  await until('the request', () => lost.includes('submitPlayerSelection'))
+  ann.goOffline()
+  await Promise.all([bob.next('roomClosed'), bob.surrender()])
+  ann.goOnline()
+  assert.equal(await within('the refusal', chosen), false)
+})
+
 test('a listener that throws does not keep the client from coming back online', async t => {
   const [ann] = await fighting()
   const reported = t.mock.method(console, 'error', () => {})

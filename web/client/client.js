@@ -209,7 +209,8 @@ export class BattleClient {
   /**
    * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
    * if the client has stopped. If a form's value is refused, it rejects with the code `CHOICE_REFUSED` and the reason in
-   * `details`: call it again with another value.
+   * `details`: call it again with another value. It rejects with `OUTCOME_UNKNOWN` if the ack was lost and another battle
+   * has begun.
    * @param {ChoiceOf<Rules>} choice
    * @param {number} [prompt] The `status.prompt` that the player saw. If that is over, the choice is not sent.
    */
@@ -229,7 +230,7 @@ export class BattleClient {
     const id = this.battle?.id
     try {
       const wanted = () => this.fighting && this.battle?.id === id
-      return (await this.#session.ask('submitPlayerSelection', { $optional: choice }, { wanted })) !== undefined
+      return await this.#session.submit({ $optional: choice }, { wanted })
     } catch (error) {
       if (isNotLegal(error) || this.status.connection === 'closed') return false
       throw error

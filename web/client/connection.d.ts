@@ -33,6 +33,11 @@ export type RequestOptions = {
      */
     wanted?: () => boolean;
     /**
+     * With this, a request that was sent and is no longer wanted is repeated for its
+     * answer. If it returns false, the request rejects with `OUTCOME_UNKNOWN`.
+     */
+    mayRepeat?: () => boolean;
+    /**
      * With this, the request does not wait for `ready`. It throws to end the request.
      */
     check?: () => void;
@@ -71,5 +76,5 @@ export declare class Connection {
      * @param {RequestOptions} [options]
      * @returns {Promise<any>}
      */
-    request(name: string, payload?: unknown, { wanted, check, prompt }?: RequestOptions): Promise<any>;
+    request(name: string, payload?: unknown, { wanted, mayRepeat, check, prompt }?: RequestOptions): Promise<any>;
 }

@@ -24,6 +24,8 @@ import { deferred, ignore, pause, randomId } from './util.js'
 /**
  * @typedef {object} RequestOptions
  * @property {() => boolean} [wanted] Checked before each attempt. If it returns false, the request resolves to undefined.
+ * @property {() => boolean} [mayRepeat] With this, a request that was sent and is no longer wanted is repeated for its
+ * answer. If it returns false, the request rejects with `OUTCOME_UNKNOWN`.
  * @property {() => void} [check] With this, the request does not wait for `ready`. It throws to end the request.
  * @property {number} [prompt] The server's number for the prompt that the request answers.
  */
@@ -132,7 +134,7 @@ export class Connection {
    * @param {RequestOptions} [options]
    * @returns {Promise<any>}
    */
-  async request(name, payload, { wanted = () => true, check, prompt } = {}) {
+  async request(name, payload, { wanted = () => true, mayRepeat, check, prompt } = {}) {
     // Socket.IO would send a typed array as binary data, which makes the server close the connection.
     const text = JSON.stringify(payload)
     // With the same ID, the server applies the request once and repeats its first answer.
@@ -142,14 +144,17 @@ export class Connection {
     if (name === 'submitPlayerSelection' && bytes > CHOICE_BYTES_MAX)
       throw new BattleError(name, 'BATTLE_ACTION_ERROR', 'INVALID_SELECTION_DATA')
     if (bytes > MESSAGE_BYTES_MAX) throw new BattleError(name, 'PAYLOAD_TOO_LARGE', `${bytes} bytes`)
-    while (wanted()) {
+    let isSent = false
+    const isOpen = () => wanted() || (isSent && mayRepeat?.())
+    while (isOpen()) {
       const { ready } = this
       await (check ? check() : ready.promise)
       // A socket that has replaced the one that was ready may not be ready itself.
       const socket = check || ready === this.ready ? this.socket : undefined
       await this.#pace()
-      if (!wanted()) break
+      if (!isOpen()) break
       if (SILENT.includes(name)) return void socket?.emit(name, ...args)
+      isSent ||= Boolean(socket?.connected)
       // A socket that has just closed would keep the request until it times out.
       const answer = socket?.connected
         ? await socket
@@ -161,6 +166,7 @@ export class Connection {
       if (answer && !TEMPORARY.includes(answer.details)) throw new BattleError(name, answer.code, answer.details, answer.retryAfter)
       await pause(RETRY_MS)
     }
+    if (isSent && mayRepeat) throw new BattleError(name, 'OUTCOME_UNKNOWN', 'The answer was lost, and another battle has begun.')
   }
 
   /** Waits as needed to stay below the server's event rate limit. */

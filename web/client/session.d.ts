@@ -46,6 +46,13 @@ export declare class Session {
     ask(name: string, payload?: unknown, options?: RequestOptions): Promise<any>;
     /** @param {Ask} ask */
     fetchRoom(ask: Ask): Promise<void>;
+    /**
+     * Sends a choice, and resolves to false if it is no longer wanted before that. It may itself have ended the battle, so
+     * a lost ack is fetched even then.
+     * @param {unknown} choice
+     * @param {RequestOptions} options
+     */
+    submit(choice: unknown, options: RequestOptions): Promise<boolean>;
     /** Submits a choice for the open prompt. Resolves to false if it is too late. @param {unknown} choice */
     choose(choice: unknown): Promise<boolean>;
     /** Sends a surrender. The server rejects it only if the battle is over. */

@@ -130,6 +130,19 @@ export class Session {
     this.dispatch({ type: 'roomFetched', room: (await ask('getCurrentPrivateRoom')) ?? undefined, updates })
   }
 
+  /**
+   * Sends a choice, and resolves to false if it is no longer wanted before that. It may itself have ended the battle, so
+   * a lost ack is fetched even then.
+   * @param {unknown} choice
+   * @param {RequestOptions} options
+   */
+  async submit(choice, options) {
+    const battle = this.state.battle.current?.id
+    // If the first attempt was lost, the server would play the choice in whichever battle the session has now.
+    const mayRepeat = () => !this.state.seat.opening && (!isSeated(this.state) || this.state.battle.current?.id === battle)
+    return (await this.ask('submitPlayerSelection', choice, { ...options, mayRepeat })) !== undefined
+  }
+
   /** Submits a choice for the open prompt. Resolves to false if it is too late. @param {unknown} choice */
   async choose(choice) {
     // This throws for a value that cannot be sent, while the prompt is still open.
@@ -139,12 +152,12 @@ export class Session {
     // Others may have moved during a lost connection. With the prompt's number, the server can tell whether it is still open.
     const isNumbered = () => offer !== undefined && isFighting(this.state) && this.state.battle.current?.id === battle
     const wanted = () => this.state.prompt.decision === decision || isNumbered()
-    const choosing = this.ask('submitPlayerSelection', choice, { wanted, prompt: offer?.serverPrompt })
+    const choosing = this.submit(choice, { wanted, prompt: offer?.serverPrompt })
     this.#choosing = choosing.catch(ignore)
     this.dispatch({ type: 'choosing' })
     let refusal
     try {
-      return (await choosing) !== undefined
+      return await choosing
     } catch (error) {
       if (this.state.connection === 'closed') return false
       refusal = { text, isLate: isNotLegal(error) && (Boolean(offer?.hasForm) || wasOffered(this.state, text)) }
