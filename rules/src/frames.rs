@@ -3,7 +3,7 @@
 use std::io::{self, Read, Write};
 
 /// Maximum size of a frame, in bytes. A view of a large game is about 100 KB.
-const BYTES_MAX: u32 = 64 * 1024 * 1024;
+pub(crate) const BYTES_MAX: u32 = 64 * 1024 * 1024;
 
 /// Writes one frame and flushes.
 pub(crate) fn write(to: impl Write, payload: &[u8]) -> io::Result<()> {
@@ -11,32 +11,62 @@ pub(crate) fn write(to: impl Write, payload: &[u8]) -> io::Result<()> {
 }
 
 /// Writes several frames at once, so that the reader wakes only once.
-pub(crate) fn write_all(mut to: impl Write, payloads: &[&[u8]]) -> io::Result<()> {
-    let too_long = || io::Error::new(io::ErrorKind::InvalidData, "frame too large");
+pub(crate) fn write_all(to: impl Write, payloads: &[&[u8]]) -> io::Result<()> {
+    write_up_to(BYTES_MAX, to, payloads)
+}
+
+/// Like [`write_all`], for a reader that uses [`read_or_skip`].
+pub(crate) fn write_any_size(to: impl Write, payloads: &[&[u8]]) -> io::Result<()> {
+    write_up_to(u32::MAX, to, payloads)
+}
+
+fn write_up_to(bytes_max: u32, mut to: impl Write, payloads: &[&[u8]]) -> io::Result<()> {
     let mut bytes = Vec::with_capacity(payloads.iter().map(|payload| 4 + payload.len()).sum());
     for payload in payloads {
-        let length = u32::try_from(payload.len()).ok().filter(|length| *length <= BYTES_MAX);
-        bytes.extend(length.ok_or_else(too_long)?.to_le_bytes());
+        let length = u32::try_from(payload.len()).ok().filter(|length| *length <= bytes_max);
+        bytes.extend(length.ok_or_else(too_large)?.to_le_bytes());
         bytes.extend_from_slice(payload);
     }
     to.write_all(&bytes)?;
     to.flush()
 }
 
+fn too_large() -> io::Error {
+    let message = format!("a frame exceeds the limit of {} MiB", BYTES_MAX >> 20);
+    io::Error::new(io::ErrorKind::InvalidData, message)
+}
+
 /// Reads one frame. Returns `None` at the end of the stream.
 pub(crate) fn read(mut from: impl Read) -> io::Result<Option<Vec<u8>>> {
-    let mut length = [0; 4];
-    match from.read_exact(&mut length) {
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-        read => read?,
+    match read_length(&mut from) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
+        length => read_payload(from, length?).map(Some),
     }
-    let length = u32::from_le_bytes(length);
+}
+
+/// Reads one frame, or skips it and returns its size if it is too large.
+pub(crate) fn read_or_skip(mut from: impl Read) -> io::Result<Result<Vec<u8>, u32>> {
+    let length = read_length(&mut from)?;
+    if length <= BYTES_MAX {
+        return read_payload(from, length).map(Ok);
+    }
+    let skipped = io::copy(&mut from.take(length.into()), &mut io::sink())?;
+    if skipped < length.into() { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(Err(length)) }
+}
+
+fn read_length(mut from: impl Read) -> io::Result<u32> {
+    let mut length = [0; 4];
+    from.read_exact(&mut length)?;
+    Ok(u32::from_le_bytes(length))
+}
+
+fn read_payload(mut from: impl Read, length: u32) -> io::Result<Vec<u8>> {
     if length > BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "frame too large"));
+        return Err(too_large());
     }
     let mut payload = vec![0; length as usize];
     from.read_exact(&mut payload)?;
-    Ok(Some(payload))
+    Ok(payload)
 }
 
 #[cfg(test)]

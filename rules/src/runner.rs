@@ -141,7 +141,10 @@ fn serve_bundle(
             let heap_growth = used.wrapping_sub(used_before).cast_signed();
             let cost =
                 CallCost { cpu, heap_growth, is_out_of_memory: meter.is_exceeded(used, cpu) };
-            frames::write_all(&mut replies, &[&serde_json::to_vec(&cost)?, payload.as_bytes()])?;
+            frames::write_any_size(
+                &mut replies,
+                &[&serde_json::to_vec(&cost)?, payload.as_bytes()],
+            )?;
         }
         Ok(())
     });
@@ -389,7 +392,18 @@ impl Runner {
     fn exchange(&mut self, header: &CallHeader, request: &str) -> io::Result<RawReply> {
         frames::write_all(&mut self.calls, &[&serde_json::to_vec(header)?, request.as_bytes()])?;
         let cost = serde_json::from_slice(&self.receive()?)?;
-        Ok(RawReply { cost, payload: self.receive()?, ms: header.ms })
+        let payload = match frames::read_or_skip(&mut self.replies)? {
+            Ok(payload) => payload,
+            // The rules are at fault, and the process can go on with its other battles.
+            Err(bytes) => {
+                let message = format!(
+                    "the messages, choices, views and state of one call have {bytes} bytes of JSON, but the limit is {} MiB",
+                    frames::BYTES_MAX >> 20
+                );
+                serde_json::to_vec(&Exception { message, stack: String::new(), log: Vec::new() })?
+            }
+        };
+        Ok(RawReply { cost, payload, ms: header.ms })
     }
 
     fn receive(&mut self) -> io::Result<Vec<u8>> {

@@ -267,3 +267,16 @@ fn maths_functions_use_the_bundled_libm() {
         }
     }
 }
+
+#[test]
+fn oversized_reply_is_a_failure_of_the_rules_that_names_the_limit() {
+    let huge = "if (choice === 'huge') return tell(seat, 'HUGE', 'z'.repeat(2 ** 26)); if (false)";
+    let pool = pool(&COUNTING.replace("if (choice === 'huge')", huge));
+    let mut battle = Battle::new(&pool);
+    battle.battle_handle.set_time_limit(Duration::from_secs(60));
+    battle.start().unwrap();
+    let error = battle.choose(0, &json!("huge")).unwrap_err();
+    assert!(matches!(error, RulesError::Thrown { .. }), "{error}");
+    assert!(error.to_string().contains("the limit is 64 MiB"), "{error}");
+    Battle::new(&pool).start().unwrap();
+}
