@@ -23,10 +23,10 @@ pub(crate) fn is_suspended(inputs: &[NumberedInput]) -> bool {
     last.is_some_and(|it| it.input != Input::Resume)
 }
 
-pub(crate) fn failures(inputs: &[NumberedInput]) -> impl Iterator<Item = (&NumberedInput, NodeId)> {
+fn failures(inputs: &[NumberedInput]) -> impl Iterator<Item = NodeId> {
     let recent = inputs.iter().rev().take_while(|it| it.owned_step().is_none());
     recent.filter_map(|it| match it.input {
-        Input::Suspend { failed_on, .. } => Some((it, failed_on?)),
+        Input::Suspend { failed_on, .. } => failed_on,
         _ => None,
     })
 }
@@ -63,7 +63,7 @@ impl Machine {
     pub(crate) fn hand_over(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, credit_ms: u32) {
         let Some(room) = self.rooms.get(id) else { return };
         let (from, is_forfeited) = (room.coordinator, room.is_forfeited());
-        let mut failed: BTreeSet<NodeId> = failures(&room.inputs).map(|(_, node)| node).collect();
+        let mut failed: BTreeSet<NodeId> = failures(&room.inputs).collect();
         if (failed.insert(from) || !room.is_suspended()) && !is_forfeited {
             let _ = self.append(ctx, id, Input::Suspend { credit_ms, failed_on: Some(from) });
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::coordinators::{failures, is_suspended};
+use super::coordinators::is_suspended;
 use super::input::{BattleSetup, Digest, Input, NumberedInput};
 use super::outcome::Outcome;
 use super::presence::Presence;
@@ -96,11 +96,6 @@ impl RoomView<'_> {
     /// Returns whether the clocks wait for the battle's owner.
     pub fn is_suspended(&self) -> bool {
         is_suspended(self.inputs)
-    }
-
-    /// Returns the inputs since the last step that say that an owner could not run the rules, newest first.
-    pub fn owner_failures(&self) -> impl Iterator<Item = &NumberedInput> {
-        failures(self.inputs).map(|(input, _)| input)
     }
 }
 

@@ -14,6 +14,7 @@ mod rebuild;
 mod recovery;
 mod schedule;
 mod spectators;
+mod stall;
 mod steps;
 mod transcripts;
 

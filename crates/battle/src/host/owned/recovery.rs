@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{FailBattle, Input, LogTime, NodeId, RoomId, SuspendBattle};
+use serverv2_machine::{FailBattle, LogTime, NodeId, RoomId, SuspendBattle};
 use serverv2_raft::log_limited;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -15,6 +15,7 @@ use tracing::error;
 
 use super::exchange::Exchange;
 use super::rebuild::{RebuildError, RebuildQueue, Source};
+use super::stall::stalled_since;
 use crate::engine::owned::{NodeTrouble, TranscriptKey};
 use crate::engines::Engines;
 use crate::host::background::{ReplayInProgress, pause_clocks};
@@ -221,25 +222,16 @@ impl Recovery {
     }
 
     fn standing(&self) -> Option<Standing> {
+        let now = self.exchange.cluster.log_time();
         let read = self.exchange.cluster.read(|machine, _| {
             let room = machine.room(self.id)?;
-            // No input can follow a forfeit, so its failures are not recorded.
-            let forfeit = room
-                .inputs
-                .last()
-                .filter(|it| matches!(it.input, Input::Leave(..) | Input::Surrender(_)));
-            let first_failure = room
-                .owner_failures()
-                .last()
-                .or(forfeit)
-                .filter(|_| !room.setup.clocks.is_correspondence());
             Some(Standing {
                 owner: room.coordinator,
                 is_live: room.is_live(),
                 is_suspended: room.is_suspended(),
                 last: room.last_number(),
-
-                stalled_since: first_failure.map(|it| it.at),
+                stalled_since: stalled_since(room.inputs, now)
+                    .filter(|_| !room.setup.clocks.is_correspondence()),
             })
         });
         read.value
