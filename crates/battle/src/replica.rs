@@ -22,6 +22,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use serverv2_machine::limits::{INPUTS_MAX, for_seats};
 use serverv2_machine::{
     Added, BattleSetup, BattleVersion, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId,
     RecordTurn, RoomId, RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
@@ -142,6 +143,8 @@ pub struct Replica {
     optional: PerSeat<u32>,
     /// For each seat, the number of the input that ended its last prompt.
     prompts: PerSeat<u32>,
+    /// For each seat, the number of the last input that changed its choices while it had to choose.
+    renewals: PerSeat<u32>,
     /// For each seat, whether its player has lost on time.
     pub(crate) timed_out: PerSeat<bool>,
     /// The last [`DIGESTS_KEPT`] digests with their input numbers, taken every [`DIGEST_EVERY`] inputs.
@@ -185,6 +188,7 @@ impl Replica {
             waiting: BTreeMap::new(),
             optional: PerSeat::default(),
             prompts: PerSeat::default(),
+            renewals: PerSeat::default(),
             timed_out: PerSeat::default(),
             digests: VecDeque::new(),
             progress,
@@ -281,9 +285,10 @@ impl Replica {
         (!self.are_all_ready()).then_some(self.ready_by)
     }
 
-    /// Returns the number of this seat's prompt. It changes when the player chooses, times out or loses their choices.
+    /// Returns the number of this seat's prompt. It changes when the player chooses, times out or loses their choices,
+    /// and when another step changes those.
     pub fn prompt(&self, seat: Seat) -> u32 {
-        self.prompts[seat]
+        self.prompts[seat].max(self.renewals[seat])
     }
 
     /// Returns the command that records whose turn it is in a correspondence battle. The turn after input `recorded` has
@@ -291,7 +296,8 @@ impl Replica {
     pub(crate) fn record_turn(&self, recorded: u32) -> RecordTurn {
         let Progress { pending, wake_at, .. } = &self.progress;
         let Clocks { turn_s, total_s, .. } = self.setup.clocks;
-        let prompt = |seat| pending.contains(&seat).then(|| self.prompt(seat));
+        // Changed choices start no new turn.
+        let prompt = |seat| pending.contains(&seat).then(|| self.prompts[seat]);
         let clocks = self.battle.clocks(self.setup.at, self.setup.wall);
         let turn = Turn {
             after: self.last_input(),
@@ -319,6 +325,12 @@ impl Replica {
     /// Whether another repeatable input may be proposed for this seat.
     pub fn admits_optional(&self, seat: Seat) -> bool {
         self.optional[seat] < SEAT_OPTIONAL_INPUTS_MAX
+    }
+
+    /// Returns the limit on the battle's inputs, if it has been reached.
+    pub(crate) fn reached_input_limit(&self) -> Option<usize> {
+        let limit = for_seats(INPUTS_MAX as usize, self.setup.players.count());
+        (self.results.len() >= limit).then_some(limit)
     }
 
     /// Calls `waiter` with an input's result: immediately if the input has been consumed, and otherwise when it is.

@@ -67,6 +67,16 @@ impl BattleVersion {
         self.0 >= OWNER_LEVEL
     }
 
+    /// Whether a player gets a new prompt when another player's step changes their choices.
+    pub fn renews_prompts(self) -> bool {
+        self.0 >= DEFAULTS_LEVEL
+    }
+
+    /// Whether a battle without clocks fails whenever a player cannot move because of a limit.
+    pub fn fails_at_limit_without_clocks(self) -> bool {
+        self.0 >= DEFAULTS_LEVEL
+    }
+
     /// Whether a mistake in the rules, such as lost data or a broken `validate`, fails the battle and leaves it unrated.
     pub fn is_strict(self) -> bool {
         self.0 >= DEFAULTS_LEVEL

@@ -47,7 +47,8 @@ for (const replicate of ['choices', 'state']) {
     await sees(await bob.reload(), { w: 0, s: 65_533, b: 0 })
 
     // 32 such values are a player's 2 MiB.
-    for (let count = 1; count < 32; count++) await say(ann, LONGEST)
-    assert.equal(await refusalOf(ann, LONGEST), 'INVALID_SELECTION')
+    for (let count = 2; count < 32; count++) await say(ann, LONGEST)
+    assert.match(await refusalOf(ann, LONGEST), /limit of 2 MiB/)
+    await say(ann, 'w')
   })
 }

@@ -15,8 +15,8 @@ pub trait BattleForms {
     /// Returns the size that the rules allow a value, in bytes of JSON.
     fn value_bytes_max(&self) -> usize;
 
-    /// Checks a choice before it is proposed. Returns `None` if the choice is listed or the player has no form. The
-    /// error is a text for the player.
+    /// Checks a choice before it is proposed. Returns `None` if the choice is listed or the player has no form, unless
+    /// they have reached a limit. The error is a text for the player.
     fn check_value(&self, seat: Seat, selection: &Selection) -> Option<Result<(), String>>;
 
     /// Searches for a random value that this player may choose now.

@@ -103,7 +103,8 @@ impl HostedRoom {
     /// and otherwise this node's position among the live nodes.
     pub(super) fn time_until_due(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
-        let has_failed = !self.replica.is_over() && self.replica.error().is_some();
+        let has_failed = !self.replica.is_over()
+            && (self.replica.error().is_some() || self.replica.reached_input_limit().is_some());
         let is_suspended = self.replica.is_suspended();
         let takes_steps =
             !(is_suspended || has_failed || self.replica.is_over() || self.replica.is_broken());
@@ -166,12 +167,26 @@ impl HostedRoom {
             None if self.replica.is_over() => abort(room, after),
             None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
+                None if let Some(limit) = self.replica.reached_input_limit() => {
+                    self.end_at_input_limit(limit)
+                }
                 None if self.replica.is_suspended() => ResumeBattle { room, after }.into(),
                 None if self.replica.ready_deadline().is_some() => abort(room, after),
                 None if self.has_new_turn() => self.replica.record_turn(self.turn_recorded).into(),
                 None => TickBattle { room, after }.into(),
             },
         })
+    }
+
+    /// Returns the command that ends a battle whose next input would abort it without a reason.
+    fn end_at_input_limit(&self, limit: usize) -> Command {
+        let (room, after) = (self.replica.room(), self.replica.last_input());
+        if self.is_scripted() {
+            let why = format!("the battle has reached the limit of {limit} inputs").into();
+            return FailBattle { room, after, why }.into();
+        }
+        log_limited!(info, ""; room.id = %room, limit, "aborting a battle that has reached its limit of inputs");
+        abort(room, after)
     }
 
     /// Returns a checkpoint to propose, if one is due.

@@ -37,6 +37,8 @@ struct SavedReplica {
     #[serde(default)]
     prompts: PerSeat<u32>,
     #[serde(default)]
+    renewals: PerSeat<u32>,
+    #[serde(default)]
     timed_out: PerSeat<bool>,
 }
 
@@ -68,6 +70,7 @@ impl Replica {
             optional: self.optional,
             digests: self.digests.clone(),
             prompts: self.prompts,
+            renewals: self.renewals,
             timed_out: self.timed_out,
         };
         let mut bytes = saved.encode()?;
@@ -107,13 +110,22 @@ impl Replica {
         };
         let text = BufReader::new(DeflateDecoder::new(deflated).take(TEXT_BYTES_MAX));
         let text = std::io::read_to_string(text).map_err(|error| error.to_string())?;
-        let SavedReplica { battle, fanout, results, optional, digests, prompts, timed_out } =
-            serde_json::from_str(&text).map_err(|error| error.to_string())?;
+        let SavedReplica {
+            battle,
+            fanout,
+            results,
+            optional,
+            digests,
+            prompts,
+            renewals,
+            timed_out,
+        } = serde_json::from_str(&text).map_err(|error| error.to_string())?;
         self.battle.load(&battle)?;
         self.fanout.load(fanout)?;
         self.ready = self.ready.map_seats(|_| true);
         (self.results, self.optional, self.timed_out) = (results, optional, timed_out);
         (self.digests, self.prompts, self.progress) = (digests, prompts, self.battle.progress());
+        self.renewals = renewals;
         self.note_checkpoint();
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Checks a player's choice before it is proposed: on the replica, or on another thread against an [`Offer`].
 
-use serverv2_machine::{Input, RoomId, Seat};
+use serverv2_machine::{BattleVersion, Input, RoomId, Seat};
 
 use super::{InputResult, Replica};
 use crate::engine::{ChoiceResult, Selection};
@@ -66,6 +66,23 @@ impl Replica {
             false => Err(ChoiceResult::NotLegal),
         };
         resolved.map(select).map_err(InputResult::Choice)
+    }
+
+    /// Returns the choices of the players who have to choose, if this input can renew their prompts.
+    pub(super) fn open_choices(&self, input: &Input) -> Vec<(Seat, Vec<Selection>)> {
+        if !input.can_advance_rules() || !BattleVersion::of(&self.setup).renews_prompts() {
+            return Vec::new();
+        }
+        self.progress.pending.iter().map(|seat| (*seat, self.available(*seat))).collect()
+    }
+
+    /// Renews the prompts whose choices an input has changed. An answer that is under way was given for another question.
+    pub(super) fn renew_prompts(&mut self, before: Vec<(Seat, Vec<Selection>)>, input: u32) {
+        for (seat, choices) in before {
+            if self.available(seat) != choices {
+                self.renewals[seat] = input;
+            }
+        }
     }
 
     /// Whether a choice gives up a battle that has no result yet.

@@ -31,6 +31,7 @@ impl Replica {
         }
         let overdue = self.overdue(input);
         let starts = self.count(&input.input);
+        let open = self.open_choices(&input.input);
         let is_scripted = self.setup.pack.is_scripted();
         let mut messages = is_scripted.then(|| HeldMessages::new(self.fanout.viewers()));
         let sink: &mut dyn Sink = match &mut messages {
@@ -49,6 +50,7 @@ impl Replica {
             // Each timeout is a step of its own, and the other players may still answer until theirs.
             answered = Seat::ALL.iter().map(|seat| owned.timed_out() == Some(*seat)).collect();
         }
+        self.renew_prompts(open, input.number);
         self.check_step(input);
         self.publish(input, result, answered, messages);
         Ok(())

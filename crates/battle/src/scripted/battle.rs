@@ -27,6 +27,7 @@ mod checkpoint;
 mod ends;
 mod forms;
 mod leavers;
+mod limits;
 mod offers;
 mod owned;
 mod places;
@@ -85,6 +86,7 @@ pub(super) struct ScriptedBattle {
     /// Multiplier for the CPU limit of a call.
     cpu_factor: u32,
     clocks: Clocks,
+    has_time_limit: bool,
     status: Lifecycle,
     offers: PerSeat<Vec<Arc<str>>>,
     /// Number of each seat's choices so far, and of its optional ones.
@@ -151,6 +153,7 @@ impl ScriptedBattle {
             departures: Departures::default(),
             cpu_factor: 1,
             clocks: Clocks::new(setup.clocks, &setup.players, setup.at),
+            has_time_limit: setup.clocks.turn_s > 0 || setup.clocks.total_s > 0,
             status: Lifecycle::Unstarted,
             offers: Default::default(),
             chosen: PerSeat::default(),

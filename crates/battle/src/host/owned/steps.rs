@@ -130,7 +130,7 @@ impl Worker {
         !room.is_interrupted()
             && !replica.is_broken()
             && replica.prepared().is_none()
-            && (is_over || !replica.is_suspended())
+            && (is_over || !replica.is_suspended() && replica.reached_input_limit().is_none())
             && self.last_number(replica.room()).is_none_or(|last| last == replica.last_input())
     }
 

@@ -16,7 +16,7 @@ use serverv2_rules::{BattleHandle, RulesContext, RulesError};
 use super::super::describe_error;
 use super::ScriptedBattle;
 use super::calls::call_context;
-use super::offers::{OPTIONAL_CHOICES_MAX, find};
+use super::offers::find;
 use crate::engine::Selection;
 use crate::engine::forms::BattleForms;
 use crate::engine::owned::NodeTrouble;
@@ -30,6 +30,8 @@ const OPTIONAL_CHARGE: Duration = Duration::from_millis(25);
 
 /// The refusal of a value for which the rules have failed. `contract.js` has the same text.
 pub(super) const CANNOT_CHECK: &str = "The rules cannot check this choice. Try another one.";
+
+const NOT_OFFERED: &str = "This choice is no longer offered.";
 
 /// Limits a player's refused values, or their optional choices, on this node. It does not affect the battle's state.
 #[derive(Default)]
@@ -155,6 +157,11 @@ impl BattleForms for ScriptedBattle {
     }
 
     fn check_value(&self, seat: Seat, selection: &Selection) -> Option<Result<(), String>> {
+        if self.pending().any(|it| it == seat)
+            && let Some(refusal) = self.refusal_at_limit(seat, false)
+        {
+            return Some(Err(refusal));
+        }
         let (forms, value) = self.as_value(seat, selection)?;
         // Legacy clients have other ways to write a listed choice.
         let is_listed = self.resolve_choice(seat, selection.clone()).is_ok();
@@ -197,8 +204,11 @@ impl BattleForms for ScriptedBattle {
             false => return None,
         };
         let (now, mut budgets) = (Instant::now(), self.optional_budgets.lock());
-        if !self.is_within_limit(seat, true) {
-            return Some(Err(format!("A battle allows only {OPTIONAL_CHOICES_MAX} such choices.")));
+        if self.clocks.has_left(seat) {
+            return Some(Err(NOT_OFFERED.to_owned()));
+        }
+        if let Some(refusal) = self.refusal_at_limit(seat, true) {
+            return Some(Err(refusal));
         }
         if budgets[seat].is_exhausted(now) {
             return Some(Err("That was too fast. Wait a moment and try again.".to_owned()));
@@ -209,7 +219,7 @@ impl BattleForms for ScriptedBattle {
             (None, Some(forms)) => {
                 self.check_proposed_value(seat, &forms, text).map(|()| selection.clone())
             }
-            (None, None) => Err("This choice is no longer offered.".to_owned()),
+            (None, None) => Err(NOT_OFFERED.to_owned()),
         })
     }
 

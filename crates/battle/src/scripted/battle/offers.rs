@@ -7,21 +7,10 @@ use serverv2_machine::Seat;
 use serverv2_rules::form::{is_form, is_optional};
 use serverv2_rules::{JsonParts, LazyJson};
 
-use super::results::SEAT_RESULTS_BYTES_MAX;
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
 use crate::arcadia::selection;
 use crate::engine::view::View;
 use crate::engine::{ChoiceResult, Selection, Viewer, Visible};
-
-/// Maximum number of choices per player and battle. This stops a player from exhausting the battle's inputs to avoid a
-/// defeat.
-const CHOICES_MAX: u32 = 2_000;
-
-/// Maximum number of optional choices per player and battle, for the same reason.
-pub(super) const OPTIONAL_CHOICES_MAX: u32 = 400;
-
-/// A depth of JSON that the parser of a client's event accepts.
-const NESTING_SAFE: usize = 120;
 
 impl ScriptedBattle {
     /// Whether an offer or a choice is one that the player need not make.
@@ -36,44 +25,6 @@ impl ScriptedBattle {
 
     pub(super) fn is_prompted(&self, seat: Seat) -> bool {
         self.offers_of(seat, false).next().is_some()
-    }
-
-    /// Whether a player is within the limit on optional choices, or on the others.
-    pub(super) fn is_within_limit(&self, seat: Seat, optional: bool) -> bool {
-        let has_choices_left = match optional {
-            true => self.optional_chosen[seat] < OPTIONAL_CHOICES_MAX,
-            false => self.chosen[seat] < CHOICES_MAX,
-        };
-        has_choices_left && !self.is_out_of_results(seat) && !self.clocks.has_left(seat)
-    }
-
-    /// Returns the error that ends a battle which has outgrown a limit, so that a prompted player cannot move. A player who
-    /// has used over twice as much as any other may be avoiding a defeat, so their time runs out instead.
-    pub(super) fn outgrown_limit(&self) -> Option<String> {
-        let is_too_deep = |offer: &Arc<str>| {
-            offer.len() > 2 * NESTING_SAFE
-                && !is_form(offer)
-                && serde_json::from_str::<Json>(&format!("[{offer}]")).is_err()
-        };
-        if let Some(seat) = self.pending().find(|it| self.offers_of(*it, false).all(is_too_deep)) {
-            return Some(format!(
-                "the choices of player {} are nested too deeply to be submitted",
-                seat.index()
-            ));
-        }
-        let choices = self.players.map_seats(|seat| self.chosen[seat] as usize);
-        let bytes = self.players.map_seats(|seat| self.result_bytes(seat));
-        let limits = [
-            (choices, CHOICES_MAX as usize, "choices"),
-            (bytes, SEAT_RESULTS_BYTES_MAX, "bytes of changes to the state and of long values"),
-        ];
-        limits.into_iter().find_map(|(used, max, unit)| {
-            let seat = self.pending().find(|it| used[*it] >= max && !self.clocks.has_left(*it))?;
-            let most_of_others = self.players.others(seat).map(|it| used[it]).max();
-            most_of_others
-                .is_none_or(|it| 2 * it >= max)
-                .then(|| format!("player {} has reached the limit of {max} {unit}", seat.index()))
-        })
     }
 
     /// Counts a choice towards its limit. Returns the `actor` for [`Self::play`].

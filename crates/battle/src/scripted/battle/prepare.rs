@@ -95,13 +95,21 @@ impl ScriptedBattle {
             Err(NoResult::Failed(_)) if forms.is_some() && self.results.is_some() => {
                 self.is_optional(choice) || self.has_other_move(seat, &header) != Some(false)
             }
+            Err(NoResult::TooLarge) => {
+                self.is_optional(choice)
+                    || forms.is_some() && self.has_other_move(seat, &header) != Some(false)
+            }
             Err(_) => forms.is_some() && self.results.is_some(),
         };
         let input = Input::Select(seat, choice.into());
+        let excess = run.as_ref().ok().and_then(|run| match input.step_bytes(&run.step.result.0) {
+            bytes if bytes > RESULT_BYTES_MAX => Some(NoResult::TooLarge),
+            bytes => self.refusal_of_step(seat, choice, bytes).map(NoResult::Refused),
+        });
         match run {
-            Ok(run) if input.step_bytes(&run.step.result.0) > RESULT_BYTES_MAX => {
+            Ok(_) if let Some(excess) = excess => {
                 self.battle_handle.get_mut().undo_step();
-                Err(NoStep::Refused(self.refuse(seat, NoResult::Refused(too_large()), before)))
+                Err(NoStep::Refused(self.refuse(seat, excess, before)))
             }
             Err(no_result) if is_refused => {
                 // The player pays for undoing the step too.
@@ -175,6 +183,10 @@ impl ScriptedBattle {
         self.refusal_budgets.get_mut()[seat].charge(cpu, Instant::now());
         match no_result {
             NoResult::Refused(refusal) => refusal,
+            NoResult::TooLarge => {
+                self.log_output(vec![too_large()], Vec::new());
+                too_large()
+            }
             NoResult::NoView(_) => CANNOT_SHOW.to_owned(),
             NoResult::Lossy(error) => {
                 self.log_output(vec![error.to_string()], Vec::new());

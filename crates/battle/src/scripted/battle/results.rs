@@ -65,12 +65,15 @@ pub(super) enum NoResult {
     NoView(RulesError),
     /// JSON would lose some of the step's data.
     Lossy(RulesError),
+    /// The state or its change is too large to store.
+    TooLarge,
 }
 
 impl From<NoResult> for RulesError {
     fn from(no_result: NoResult) -> Self {
         match no_result {
             NoResult::Refused(message) => Self::thrown(message),
+            NoResult::TooLarge => Self::thrown(result_codec::too_large()),
             NoResult::Failed(error) | NoResult::NoView(error) | NoResult::Lossy(error) => error,
         }
     }
@@ -153,7 +156,7 @@ impl ScriptedBattle {
         lost.map_or(Ok(()), |text| Err(NoResult::Lossy(RulesError::thrown(text))))?;
         let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
         let encoded = self.encode(header, result.reply.get(), result.state.get());
-        Ok((encoded.ok_or_else(|| NoResult::Refused(result_codec::too_large()))?, result, restored))
+        Ok((encoded.ok_or(NoResult::TooLarge)?, result, restored))
     }
 
     /// Returns the result that makes every replica fail with this error.

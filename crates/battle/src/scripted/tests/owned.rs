@@ -7,6 +7,9 @@ use crate::engine::owned::{Intent, NoStep, PreparedStep};
 use crate::engine::{CallContext, Selection};
 use crate::replica::Choice;
 
+mod limits;
+mod prompts;
+
 /// The last feature level at which a battle goes on after a mistake in its rules.
 const LENIENT_LEVEL: u32 = DEFAULTS_LEVEL - 1;
 
@@ -199,22 +202,6 @@ fn neither_a_suspension_nor_the_wait_for_a_commit_is_charged() {
         pair.play(delayed);
         assert_eq!(pair.seconds_left(Seat::B), 98.0);
     }
-}
-
-#[test]
-fn battle_that_outgrows_a_limit_fails_without_running_a_clock() {
-    let noise = "(state.noise = Array.from({ length: 12000 }, Math.random))";
-    let source = WORDS.replace("MODE", "state").replace(
-        "choose({ words }, seat, word, tell) {",
-        &format!("choose(state, seat, word, tell) {{ const {{ words }} = state; {noise};"),
-    );
-    let mut pair = Pair::new(source);
-    let error = (0..100).find_map(|_| {
-        pair.play(pair.word("pass"));
-        pair.follower.replica.error().map(str::to_owned)
-    });
-    assert!(error.unwrap().contains("has reached the limit of 2097152 bytes"));
-    assert_eq!(pair.owner.replica.progress().wake_at, None);
 }
 
 #[test]

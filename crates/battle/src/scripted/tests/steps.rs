@@ -225,33 +225,6 @@ fn exception_in_a_computed_step_fails_the_battle_unless_it_is_in_validate() {
 }
 
 #[test]
-fn player_who_uses_up_their_share_of_the_results_loses_on_time() {
-    let engine = engine(
-        "replicate: 'state', validate: () => true, choices: (state, seat) => (seat ? [] : [{ $form: { type: 'integer' } }]),
-         choose(state, seat, length) {
-           let word = ids += 1;
-           state.noise = Array.from({ length }, () => (word = Math.imul(word, word + 0x9e3779b1) + ids + 1 ^ word >>> 15));
-         },",
-    );
-    let (mut game, _) = TestBattle::with_results(&engine);
-    assert!(
-        game.prepare_choice(Seat::A, &json!(70_000)).err().unwrap().contains("too large to store")
-    );
-    let (mut bytes, length) = (0, json!(10_000));
-    while game.replica.battle().forms().unwrap().is_offered(Seat::A) {
-        bytes += game.step(Seat::A, &length).result().unwrap().len();
-    }
-    assert_eq!(bytes >> 20, 2);
-    game.now = game.replica.progress().wake_at.unwrap().0;
-    game.input(Input::Tick);
-    let (outcome, _) = game.replica.end().unwrap();
-    assert_eq!(
-        (outcome.sole_winner(), outcome.reason),
-        (Some(Seat::B), EndReason::TotalTimeTimeout)
-    );
-}
-
-#[test]
 fn validate_does_not_draw_from_the_stream_of_a_computed_step() {
     let hands = ["true", "Math.random() < 2"].map(|check| {
         let engine = engine(&format!(
