@@ -89,7 +89,7 @@ table! { |d|
         1 ExpireReports { before: WallTime(d.ms()), older_than_ms: d.ms(), at_most: d.of([0, 1, 3]) };
         1 CloseStaleReports { older_than_ms: d.ms(), from: d.serial() };
         9 AdvanceRestore { step: d.restore_step()? };
-        1 BeginEpoch { id: [d.below(3) as u8; 16] };
+        1 BeginEpoch = BeginEpoch::new([d.below(3) as u8; 16], d.of([0, d.machine.level()]));
         1 MarkArchived { results: d.serial(), protections: d.of([0, u64::MAX]) };
         2 AdoptArchived = d.adopt_archived()?;
     }

@@ -62,6 +62,7 @@
 //! | 14 | 0.6.0 | [`CommitStep`](crate::CommitStep) and the other commands of the one node that runs a scripted battle ([`OWNER_LEVEL`]) |
 //! | 15 | 0.7.0 | [`ChangeAccess`](crate::ChangeAccess), [`SetOpenGuests`](crate::SetOpenGuests): a guest without a token has a secret id ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | every ticket is checked by the rules for starts, when it is added and before its battle ([`DEFAULTS_LEVEL`]) |
+//! | 15 | 0.7.0 | after [`BeginEpoch`](crate::BeginEpoch), no deadline decides a battle against a player who has not returned ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | the other safe defaults that nodes of 0.6.0 would not keep ([`DEFAULTS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that

@@ -16,11 +16,12 @@ use crate::accounts::codes::Codes;
 use crate::battles::rooms::Rooms;
 use crate::battles::spectators::Spectators;
 use crate::clock::{LogTime, WallTime};
+use crate::codec::Added;
 use crate::dedup::{ClientKeys, DedupWindows, ScopedKey};
 use crate::due::DueSet;
 use crate::effect::Effect;
 use crate::ids::RequestId;
-use crate::levels::FIRST_LEVEL;
+use crate::levels::{DEFAULTS_LEVEL, FIRST_LEVEL};
 use crate::nodes::Nodes;
 use crate::private_rooms::members::Kicks;
 use crate::private_rooms::state::PrivateRooms;
@@ -57,6 +58,8 @@ pub struct Machine {
     /// Storage location of accounts, once decided; see `accounts/mod.rs`.
     pub(crate) accounts_location: Option<AccountsLocation>,
     pub(crate) reports: Reports,
+    /// The time of the last restore or recovery; see `restores/returns.rs`.
+    pub(crate) restored_at: Added<Option<LogTime>, DEFAULTS_LEVEL>,
     /// Last opponents and private rooms. Both exist from feature level 5 on and are serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) last_opponents: LastOpponents,
@@ -181,6 +184,7 @@ impl Machine {
             spectators: Spectators::default(),
             kicks: Kicks::default(),
             departures: Departures::default(),
+            restored_at: Added(None),
             restored_until: None,
             due: DueSet::default(),
         }

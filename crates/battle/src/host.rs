@@ -22,6 +22,7 @@ mod offload;
 mod owned;
 mod repair;
 mod repeat_close;
+mod restored;
 mod room;
 #[cfg(test)]
 mod tests;

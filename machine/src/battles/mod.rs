@@ -104,6 +104,12 @@ impl Machine {
             return;
         }
         self.note_leaver(ctx, id, seat);
+        // A ban or an erasure has another status, and forfeits the battle as usual.
+        if self.awaits_return(room, seat)
+            && ResultsView::new(ctx.records).statuses(id)[seat] == Some(SeatStatus::Left)
+        {
+            return self.finish(ctx, id, None);
+        }
         if self.level >= PRESENCE_LEVEL && room.is_aborted_without(seat) {
             return self.finish(ctx, id, None);
         }

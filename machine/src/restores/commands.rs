@@ -36,12 +36,25 @@ use crate::webhooks::{Subject, WebhooksView, WebhooksWriter};
 pub struct BeginEpoch {
     /// The cluster's id.
     pub id: [u8; 16],
+    /// Whether no deadline decides a running battle against a player who has not returned to it (`restores/returns.rs`).
+    pub awaits_players: Added<bool, DEFAULTS_LEVEL>,
+}
+
+impl BeginEpoch {
+    /// Returns the command for a cluster at this feature level.
+    pub fn new(id: [u8; 16], level: u32) -> Self {
+        Self { id, awaits_players: Added::at_level(level, true) }
+    }
 }
 
 impl CommandHandler for BeginEpoch {
     const POSITION: u32 = 91;
     const KIND: u8 = 104;
     const LEVEL: u32 = EPOCH_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        Self::LEVEL.max(self.awaits_players.layout())
+    }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let before = Epoch::load(ctx.records).map(|it| it.id);
@@ -57,6 +70,9 @@ impl CommandHandler for BeginEpoch {
         Epoch { id: self.id, previous: before.map(|id| (id, common)) }.store(ctx.records);
         if before.is_some() {
             machine.mark_restored();
+            if *self.awaits_players {
+                *machine.restored_at = Some(ctx.now);
+            }
             ctx.records.set(counter_key(Counter::ReconciledRestore), None);
         }
         Ok(Done)

@@ -3,6 +3,7 @@
 
 pub(crate) mod commands;
 pub(crate) mod protections;
+mod returns;
 
 use serde::{Deserialize, Serialize};
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use self::status::{SeatStatus, status_of};
+use self::status::SeatStatus;
 pub use self::store::ResultsView;
 pub(crate) use self::store::ResultsWriter;
 use crate::backend::{Assignment, AssignmentsView};
@@ -279,7 +279,8 @@ impl Machine {
         }
         // A result that was adopted from a report says nothing about the seats.
         for seat in room.seats.seats().filter(|_| !room.has_final_result()) {
-            record.seats[seat].status = Some(status_of(ctx, (room, seat), &record, noted[seat]));
+            record.seats[seat].status =
+                Some(self.status_of(ctx, (room, seat), &record, noted[seat]));
         }
         let last_leaver = room.inputs.iter().rev().find_map(|it| match it.input {
             Input::Leave(seat, _) => Some(noted[seat]),

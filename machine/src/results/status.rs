@@ -87,9 +87,27 @@ impl Machine {
             ResultsWriter(ctx.records).set_status(id, seat, to);
         }
     }
+
+    /// Returns a seat's status in a result. An abort does not blame a player who has not returned since a restore.
+    pub(super) fn status_of(
+        &self,
+        ctx: &ApplyContext<'_>,
+        (room, seat): (&Room, Seat),
+        record: &ResultRecord,
+        noted: Option<SeatStatus>,
+    ) -> SeatStatus {
+        match observed_status(ctx, (room, seat), record, noted) {
+            SeatStatus::NoShow | SeatStatus::Left | SeatStatus::TimedOut
+                if record.outcome.is_none() && self.awaits_return(room, seat) =>
+            {
+                SeatStatus::Played
+            }
+            status => status,
+        }
+    }
 }
 
-pub(super) fn status_of(
+fn observed_status(
     ctx: &ApplyContext<'_>,
     (room, seat): (&Room, Seat),
     record: &ResultRecord,

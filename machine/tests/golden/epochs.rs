@@ -25,7 +25,7 @@ fn commands(room: RoomId) -> [(&'static str, Command); 5] {
     ];
     let end = Err(AbortBattle { room, after: 0 });
     [
-        ("first-epoch", BeginEpoch { id: [1; 16] }.into()),
+        ("first-epoch", BeginEpoch::new([1; 16], 14).into()),
         (
             "end-with-details",
             EndWithDetails {
@@ -37,7 +37,7 @@ fn commands(room: RoomId) -> [(&'static str, Command); 5] {
             .into(),
         ),
         ("mark-archived", MarkArchived { results: 1, protections: 2 }.into()),
-        ("second-epoch", BeginEpoch { id: [2; 16] }.into()),
+        ("second-epoch", BeginEpoch::new([2; 16], 14).into()),
         ("adopt-archived", AdoptArchived { results: vec![result], protections }.into()),
     ]
 }
@@ -55,5 +55,27 @@ pub(crate) fn state() -> (Machine, MemoryRecords) {
     let up = NodeUp { packs: Vec::new(), level: 14, grace_ms: 0 };
     scripted_state_with([up.into(), RaiseLevel { level: 14 }.into()], |room| {
         commands(room).into_iter().map(|(_, command)| command).collect()
+    })
+}
+
+/// The commands of a restore from feature level 15 on.
+fn awaiting_commands() -> [(&'static str, Command); 2] {
+    [("first-epoch", [1; 16]), ("second-epoch", [2; 16])]
+        .map(|(name, id)| (name, BeginEpoch::new(id, 15).into()))
+}
+
+/// Returns an entry for each of those.
+pub(crate) fn awaiting_entries() -> Vec<(&'static str, Entry)> {
+    let to_named_entry = |(number, (name, command))| {
+        (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })
+    };
+    (1550..).zip(awaiting_commands()).map(to_named_entry).collect()
+}
+
+/// Returns a state with a battle whose players have not returned since a restore.
+pub(crate) fn awaiting_state() -> (Machine, MemoryRecords) {
+    let up = NodeUp { packs: Vec::new(), level: 15, grace_ms: 0 };
+    scripted_state_with([up.into(), RaiseLevel { level: 15 }.into()], |_| {
+        awaiting_commands().into_iter().map(|(_, command)| command).collect()
     })
 }

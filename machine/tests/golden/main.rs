@@ -69,7 +69,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 15] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 16] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -84,6 +84,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 15] {
         ("entries-1-level-14.txt", owners::entries()),
         ("entries-1-level-14-epochs.txt", epochs::entries()),
         ("entries-1-level-12-assets.txt", assets::entries_with_assets()),
+        ("entries-1-level-15-epochs.txt", epochs::awaiting_entries()),
         ("entries-1-level-15-guests.txt", guests::entries()),
         ("entries-1-level-13.txt", backend::entries()),
     ]
@@ -125,7 +126,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 16] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 17] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -141,6 +142,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 16] {
         ("snapshot-1-level-12-assets.txt", assets::state_with_assets()),
         ("snapshot-level-14-epochs.txt", epochs::state()),
         ("snapshot-level-13.txt", backend::state()),
+        ("snapshot-level-15-epochs.txt", epochs::awaiting_state()),
         ("snapshot-level-15-guests.txt", guests::state()),
         ("snapshot-level-14.txt", owners::state()),
     ]

@@ -17,7 +17,10 @@ impl World {
         args: &mut ArgumentConsumer<'_>,
     ) -> Result<Command, ScriptError> {
         Ok(match name {
-            "epoch" => BeginEpoch { id: number::<u128>(positional(args)?)?.to_be_bytes() }.into(),
+            "epoch" => {
+                let id = number::<u128>(positional(args)?)?.to_be_bytes();
+                BeginEpoch::new(id, self.machine.level()).into()
+            }
             "archive" => MarkArchived { results: u64::MAX, protections: u64::MAX }.into(),
             _ => self.archived.clone().into(),
         })

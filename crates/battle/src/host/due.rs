@@ -7,6 +7,7 @@ use serverv2_raft::Cluster;
 
 use super::failed;
 use super::repair::count;
+use super::restored::abort_for_absence;
 use super::room::{PROPOSAL_RETRY_INTERVAL, abort};
 use super::work::RoomWork;
 use super::worker::Worker;
@@ -67,6 +68,12 @@ impl Worker {
                     let previous =
                         room.proposed.replace((room.replica.last_input(), Instant::now()));
                     match room.due(id) {
+                        Some(Command::TickBattle(_))
+                            if let Some(abort) =
+                                abort_for_absence(&cluster, &room.replica, now) =>
+                        {
+                            due.push(abort);
+                        }
                         Some(Command::TickBattle(_)) if room.is_scripted() => deadlines.push(id),
                         Some(command) => {
                             if let Command::FailBattle(failed) = &command {

@@ -26,6 +26,7 @@ use crate::engine::{ChoiceResult, ClockSnapshot};
 use crate::engines::Engines;
 use crate::replica::InputResult;
 
+mod aborts;
 mod inline;
 mod offload;
 mod repeat_close;

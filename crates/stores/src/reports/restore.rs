@@ -37,7 +37,7 @@ fn stage(cluster: &Cluster) -> Option<Stage> {
     let id = cluster.id().unwrap_or_default().to_be_bytes();
     let stage =
         cluster.read(|machine, records| match Epoch::load(records).is_none_or(|it| it.id != id) {
-            true => Some(Stage::Begin(BeginEpoch { id })),
+            true => Some(Stage::Begin(BeginEpoch::new(id, machine.level()))),
             false => machine.restore_stage(records).map(Stage::Restore),
         });
     stage.value

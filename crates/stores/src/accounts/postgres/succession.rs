@@ -53,7 +53,8 @@ async fn try_begin(cluster: &Cluster, database: &Database, id: [u8; 16]) -> Resu
     });
     // If another node is faster after all, the cluster adopts twice, which is safe.
     if had_other.await? && cluster.read(|_, records| Epoch::load(records).is_none()).value {
-        cluster.propose(BeginEpoch { id }, None).await?;
+        let begin = cluster.read(|machine, _| BeginEpoch::new(id, machine.level())).value;
+        cluster.propose(begin, None).await?;
     }
     Ok(())
 }
