@@ -50,7 +50,8 @@ impl Draw<'_> {
     }
 
     pub(crate) fn reading(&self) -> AddedReading {
-        let choice = Reading::Choice { used_ms: self.ms(), allowance_ms: self.ms() as u32 };
+        let choice =
+            Reading::Choice { used_ms: self.ms(), allowance_ms: self.ms() as u32, after: 1 };
         let reading = self.of([None, Some(choice), Some(Reading::Exhausted)]);
         Added(reading.filter(|_| self.machine.has_witnesses() || self.errs()))
     }

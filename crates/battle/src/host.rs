@@ -23,6 +23,7 @@ mod offload;
 mod owned;
 mod repair;
 mod repeat_close;
+mod restored;
 mod room;
 #[cfg(test)]
 mod tests;

@@ -36,6 +36,8 @@ pub enum Reading {
         used_ms: u64,
         /// How much of their [allowance](crate::limits::ALLOWANCE_MS) is spent, in milliseconds.
         allowance_ms: u32,
+        /// Number of the battle's last input on their node. The choice answers no later question.
+        after: u32,
     },
     /// The players with the earliest deadline have really used up their time. No other player times out.
     Exhausted,

@@ -9,7 +9,7 @@ use crate::{proposal, scripted_state_with, session};
 
 fn commands(room: RoomId) -> [(&'static str, Command); 5] {
     let (session, input) = (session("ann", "1"), Input::Select(Seat::A, "1".into()));
-    let reading = Added(Some(Reading::Choice { used_ms: 70_000, allowance_ms: 300 }));
+    let reading = Added(Some(Reading::Choice { used_ms: 70_000, allowance_ms: 300, after: 2 }));
     let choice = AppendInput { session: session.clone(), room, input, reading };
     let (socket, was_isolated) = ("ann-1".parse().unwrap(), Added(true));
     [

@@ -49,7 +49,7 @@ impl Table {
     /// The owner suspends the battle for the second half of the wait, and the ack overtakes the stopwatch.
     fn choose(&mut self, wait_ms: u64) {
         self.stopwatch.begin_wait(self.now);
-        let (reading, id) = (self.stopwatch.read(self.now), NanoId::from_entropy(&[1; 32]));
+        let (reading, id) = (self.stopwatch.read(0, self.now), NanoId::from_entropy(&[1; 32]));
         self.now += wait_ms / 2;
         self.settle().pause(id, u32::MAX);
         self.now += wait_ms / 2;

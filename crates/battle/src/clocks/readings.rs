@@ -108,7 +108,7 @@ impl Clocks {
     pub(crate) fn apply_reading(&mut self, reading: Reading, by: Option<Seat>, now: LogTime) {
         self.has_readings = true;
         match (reading, by) {
-            (Reading::Choice { used_ms, allowance_ms }, Some(seat)) => {
+            (Reading::Choice { used_ms, allowance_ms, .. }, Some(seat)) => {
                 self.settle(now);
                 let clock = &mut self.seats[seat];
                 clock.give_back(clock.used_ms().saturating_sub(used_ms), self.rules, now);

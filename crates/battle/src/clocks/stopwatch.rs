@@ -96,14 +96,14 @@ impl Stopwatch {
         self.used_ms
     }
 
-    /// Returns the reading for a choice that arrives now.
-    pub(crate) fn read(self, now: u64) -> Reading {
-        Reading::Choice { used_ms: self.used_ms(now), allowance_ms: self.allowance_ms }
+    /// Returns the reading for a choice that arrives now, after this input.
+    pub(crate) fn read(self, after: u32, now: u64) -> Reading {
+        Reading::Choice { used_ms: self.used_ms(now), allowance_ms: self.allowance_ms, after }
     }
 
     /// Returns the reading for such a choice if log time decides.
-    pub(crate) fn read_log(self, log_time: LogTime) -> Reading {
-        Reading::Choice { used_ms: self.charge.used_at(log_time), allowance_ms: 0 }
+    pub(crate) fn read_log(self, after: u32, log_time: LogTime) -> Reading {
+        Reading::Choice { used_ms: self.charge.used_at(log_time), allowance_ms: 0, after }
     }
 
     /// Returns how much more the log has charged.

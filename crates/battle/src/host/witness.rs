@@ -159,13 +159,14 @@ impl Witness {
         seat: (RoomId, Seat),
         is_free: impl FnOnce(&mut Stopwatch) -> bool,
     ) -> Option<Wait> {
+        let after = self.cluster.read(|it, _| Some(it.room(seat.0)?.last_number())).value?;
         let (log_time, mut state) = (self.cluster.log_time(), self.state.lock());
         let (now, uses_log) = (state.now(), state.rooms.get(&seat.0)?.is_correspondence);
         let stopwatch = state.stopwatch(seat)?;
         stopwatch.begin_wait(now);
         let (reading, lag_ms) = match uses_log {
-            true => (stopwatch.read_log(log_time), 0),
-            false => (stopwatch.read(now), stopwatch.lag_ms(log_time, now)),
+            true => (stopwatch.read_log(after, log_time), 0),
+            false => (stopwatch.read(after, now), stopwatch.lag_ms(log_time, now)),
         };
         Some(Wait { witness: self.clone(), seat, is_free: is_free(stopwatch), reading, lag_ms })
     }

@@ -1,7 +1,7 @@
 //! How a replica consumes an input: the battle takes it, and then the sockets and the waiting acks get its outcome. A
 //! step of scripted rules is compared with its fingerprint in between (`steps.rs`).
 
-use serverv2_machine::{EndReason, Input, NumberedInput, PerSeat, Score, Seat};
+use serverv2_machine::{EndReason, Input, NumberedInput, PerSeat, Reading, Score, Seat};
 use serverv2_rules::form::is_optional;
 
 use super::held::HeldMessages;
@@ -24,7 +24,10 @@ impl Replica {
             return Err(InputGap);
         }
         self.battle.owned_mut().into_iter().for_each(|owned| owned.begin_input(input));
-        self.correct_clocks(input);
+        let is_outdated = self.is_outdated(input);
+        if !is_outdated {
+            self.correct_clocks(input);
+        }
         let mut answered = PerSeat::default();
         if input.input == Input::Tick {
             let timers = self.timers(input.at, input.wall);
@@ -32,13 +35,17 @@ impl Replica {
         }
         let overdue = self.overdue(input);
         let starts = self.count(&input.input);
+        let open = self.open_choices(&input.input);
         let is_scripted = self.setup.pack.is_scripted();
         let mut messages = is_scripted.then(|| HeldMessages::new(self.fanout.viewers()));
         let sink: &mut dyn Sink = match &mut messages {
             Some(messages) => messages,
             None => &mut self.fanout,
         };
-        let result = advance(self.battle.as_mut(), input, starts, sink);
+        let result = match is_outdated {
+            true => InputResult::Choice(ChoiceResult::NotLegal),
+            false => advance(self.battle.as_mut(), input, starts, sink),
+        };
         self.note_timeouts(&overdue, input);
         if let Input::Select(seat, text) = &input.input {
             answered[*seat] =
@@ -50,9 +57,20 @@ impl Replica {
             // Each timeout is a step of its own, and the other players may still answer until theirs.
             answered = Seat::ALL.iter().map(|seat| owned.timed_out() == Some(*seat)).collect();
         }
+        self.renew_prompts(open, input.number);
         self.check_step(input);
         self.publish(input, result, answered, messages);
         Ok(())
+    }
+
+    /// Whether a choice of the built-in game was overtaken by the next question. An owner checks that before it commits.
+    fn is_outdated(&self, input: &NumberedInput) -> bool {
+        match (&input.input, *input.reading) {
+            (Input::Select(seat, _), Some(Reading::Choice { after, .. })) => {
+                !self.setup.pack.is_scripted() && after < self.asked[*seat]
+            }
+            _ => false,
+        }
     }
 
     /// Gives the players back the time that was not theirs, before the input counts.
@@ -136,6 +154,11 @@ impl Replica {
         }
         self.results.push(result);
         let before = std::mem::replace(&mut self.progress, self.battle.progress());
+        for &seat in &self.progress.pending {
+            if answered[seat] || !before.pending.contains(&seat) {
+                self.asked[seat] = input.number;
+            }
+        }
         for seat in before.pending {
             if answered[seat] || !self.progress.pending.contains(&seat) {
                 self.prompts[seat] = input.number;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use serverv2_machine::{
-    BattleSetup, Input, LogTime, NumberedInput, RoomId, Seat, SocketId, WallTime,
+    Added, BattleSetup, Clocks, Input, LogTime, NumberedInput, Reading, RoomId, Seat, SocketId,
+    WallTime,
 };
 
 use super::{AfterReady, BattleSubscriber, Offer, Replica, SEAT_OPTIONAL_INPUTS_MAX};
@@ -174,6 +175,58 @@ fn offer_holds_only_what_the_replica_accepts_until_the_next_input() {
             assert!(!is_offered(Seat::A, input.number + 1, choice));
             assert!(!is_offered(Seat::B, input.number, choice));
         }
+    }
+}
+
+/// Returns a started battle with this total time, and a function that feeds it an input at a time.
+fn timed_battle(total_s: u32) -> (Replica, impl Fn(&mut Replica, u64, Input, Option<Reading>)) {
+    let setup =
+        BattleSetup { clocks: Clocks::live(30, total_s, 0), at: LogTime(0), ..sample_setup() };
+    let mut replica = replica_of(&Engines::load(None).unwrap(), setup);
+    let feed = |replica: &mut Replica, at, input, reading| {
+        let input = NumberedInput::new(replica.last_input() + 1, LogTime(at), WallTime(at), input);
+        replica.consume(&NumberedInput { reading: Added(reading), ..input }).unwrap();
+    };
+    feed(&mut replica, 0, Input::Ready(Seat::A), None);
+    feed(&mut replica, 0, Input::Ready(Seat::B), None);
+    (replica, feed)
+}
+
+#[test]
+fn choice_that_a_timeout_has_overtaken_is_not_played_in_the_next_turn() {
+    let (mut replica, feed) = timed_battle(900);
+    feed(&mut replica, 30_000, Input::Tick, Some(Reading::Exhausted));
+    let choice = Input::Select(Seat::A, replica.available(Seat::A)[0].to_log().into());
+    for (after, pending) in [(2, &[Seat::A, Seat::B][..]), (3, &[Seat::B])] {
+        let reading = Reading::Choice { used_ms: 30_005, allowance_ms: 0, after };
+        feed(&mut replica, 30_010, choice.clone(), Some(reading));
+        assert_eq!(replica.progress().pending, pending);
+    }
+}
+
+#[test]
+fn equally_idle_players_of_the_builtin_game_get_no_result() {
+    let (mut replica, feed) = timed_battle(40);
+    feed(&mut replica, 30_700, Input::Tick, Some(Reading::Exhausted));
+    assert_eq!(replica.progress().wake_at, Some(LogTime(40_700)));
+    feed(&mut replica, 41_000, Input::Tick, Some(Reading::Exhausted));
+    assert!(replica.is_over() && replica.end().is_none());
+    assert!(replica.timed_out[Seat::A] && replica.timed_out[Seat::B]);
+}
+
+#[test]
+fn hold_gives_a_player_the_rest_of_their_time_to_get_ready() {
+    let setup = BattleSetup { at: LogTime(0), ..sample_setup() };
+    let mut replica = replica_of(&Engines::load(None).unwrap(), setup);
+    let excuse =
+        |back_ms, hold_ms| Input::Excuse { seat: Seat::B, back_ms, hold_ms, is_provoked: false };
+    for (number, at, input, deadline) in [
+        (1, 1_000, Input::Ready(Seat::A), 90_000),
+        (2, 10_000, excuse(3_000, 60_000), 153_000),
+        (3, 30_000, excuse(0, 0), 113_000),
+    ] {
+        replica.consume(&NumberedInput::new(number, LogTime(at), WallTime(at), input)).unwrap();
+        assert_eq!(replica.ready_deadline(), Some(LogTime(deadline)));
     }
 }
 
