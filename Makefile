@@ -224,6 +224,14 @@ chaos-owner: server ## Inject faults into the owners of scripted battles for FOR
 	$(CHAOS) --games rounds,rounds-state $(if $(SEED),--seed $(SEED)) --for $(FOR) \
 		--faults dying-runners,slow-node,broken-relay,old-owner,kill-any --out "$(TARGET_DIR)/chaos/owner" $(UNLESS_UNKNOWN)
 
+chaos-clocks: server ## Aim faults at players who have seconds left, in the built-in game and both replication modes, for FOR=60s each.
+	$(BUILD_CHAOS)
+	for game in built-in blitz blitz-state; do \
+		$(CHAOS) --tight-clocks --overlap $$([[ $$game == built-in ]] || echo --games $$game) $(if $(SEED),--seed $(SEED)) \
+			--for $(if $(filter command% environment%,$(origin FOR)),$(FOR),60s) --out "$(TARGET_DIR)/chaos/clocks/$$game" \
+			$(UNLESS_UNKNOWN) || exit; \
+	done
+
 netns-test: server ## Test the packet faults and the cleanup of chaos's netns mode. Needs root on Linux.
 	$(BUILD_CHAOS)
 	$(WITH_SERVER) CHAOS_BIN="$(CHAOS_BIN)" CHAOS_OUT="$(TARGET_DIR)/chaos/netns" \

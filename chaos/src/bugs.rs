@@ -211,6 +211,7 @@ fn run_config(args: &BugsArgs, bug: &'static PlantedBug, seed: u64) -> RunConfig
         },
         games: bug.games.to_vec(),
         evidence: args.out.join(bug.name).join(format!("seed-{seed}")),
+        tight_clocks: false,
         lying_disks: false,
         scenario: None,
         planted: Some(bug_config),

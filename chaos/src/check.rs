@@ -27,7 +27,7 @@ mod i18_private_rooms;
 mod i19_hidden;
 mod i20_webhooks;
 mod i21_prompts;
-mod i22_clocks;
+mod i22_ledger;
 mod i23_complete_messages;
 mod i24_sound_battles;
 mod linear;
@@ -117,6 +117,10 @@ fn single_node(evidence: &Evidence) -> bool {
     evidence.header.nodes == 1
 }
 
+fn with_tokens(evidence: &Evidence) -> bool {
+    !evidence.header.tight_clocks
+}
+
 fn with_games(evidence: &Evidence) -> bool {
     !evidence.header.games.is_empty()
 }
@@ -167,7 +171,7 @@ checks! {
         ["pause-leader-ten", "one-way-out", "leader-in-minority"];
     "I7" i07_inputs always "an acknowledged choice is in the Raft log exactly once"
         ["kill-any", "kill-all", "power-cut-all", "slow-fsync"];
-    "I8" i08_revocation always "a revoked token is invalid on every node"
+    "I8" i08_revocation with_tokens "a revoked token is invalid on every node"
         ["redis-kill", "redis-flush", "redis-pause", "isolate", "one-way-in", "pause-any", "clock-back", "clock-ahead",
          "clock-fast", "membership"];
     "I9" i09_mirror with_redis "the Redis mirror never regresses, and is rebuilt promptly"
@@ -197,8 +201,8 @@ checks! {
         ["kill-leader", "kill-all", "power-cut-all", "leader-in-minority"];
     "I21" i21_prompts with_rounds "a choice counts only for its prompt"
         ["slow-node", "broken-relay", "old-owner"];
-    "I22" i22_clocks with_rounds "a player who answers at once never loses on time"
-        ["dying-runners", "slow-node", "broken-relay", "old-owner", "kill-any"];
+    "I22" i22_ledger always "a player loses only time that was their own"
+        ["pause-any", "isolate", "no-calls-out", "lost-majority", "drain", "slow-runners", "slow-drain", "dying-runners"];
     "I23" i23_complete_messages with_rounds "every viewer who resumes gets every message, in order"
         ["kill-any", "kill-all", "rolling-restart", "broken-relay", "old-owner"];
     "I24" i24_sound_battles with_games "a sound battle never fails"

@@ -6,6 +6,7 @@
 mod cleanup;
 pub(crate) mod clock;
 mod containers;
+mod deadlines;
 pub(crate) mod disk;
 mod game;
 mod host;
@@ -17,6 +18,7 @@ mod ports;
 mod process;
 mod receiver;
 pub(crate) mod redis;
+mod tables;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -29,6 +31,8 @@ use tokio::sync::MutexGuard;
 pub(crate) use self::cleanup::CleanupGuard;
 use self::clock::NodeClock;
 use self::containers::Containers;
+use self::deadlines::Deadlines;
+pub(crate) use self::deadlines::LateSeat;
 use self::disk::NodeDisk;
 pub(crate) use self::game::Game;
 use self::links::{Endpoint, Links};
@@ -37,6 +41,7 @@ use self::node::{LaunchConfig, Node};
 use self::ports::ReservedPort;
 use self::receiver::Receiver;
 use self::redis::Redis;
+pub(crate) use self::tables::Table;
 use crate::client::HttpRequest;
 use crate::error::{ErrorContext as _, HarnessError};
 use crate::record::log::NodeLog;
@@ -80,6 +85,8 @@ pub(crate) struct ClusterSpec {
     pub(crate) planted: Option<&'static str>,
     /// Games with scripted rules to play instead of the built-in one.
     pub(crate) games: Vec<Game>,
+    /// The rule sets with tight clocks, if the run has them.
+    pub(crate) tables: Vec<Table>,
 }
 
 impl ClusterSpec {
@@ -101,6 +108,7 @@ pub(crate) struct Cluster {
     /// Absent if the nodes cannot reach this host's loopback address.
     pub(crate) receiver: Option<Receiver>,
     pub(crate) history: Arc<History>,
+    pub(crate) deadlines: Deadlines,
 }
 
 impl Cluster {
@@ -135,7 +143,7 @@ impl Cluster {
             None => None,
         };
         let packs = data.join("packs");
-        game::pack(&spec.games, &packs)?;
+        game::pack(&spec.games, &spec.tables, &packs)?;
         let receiver = match spec.mode == NetworkMode::Proxy && spec.planted.is_none() {
             true => Some(Receiver::start(history.clone()).await?),
             false => None,
@@ -159,8 +167,18 @@ impl Cluster {
         let redis_address = redis.as_ref().map(Redis::address);
         let redis = redis.map(tokio::sync::Mutex::new);
         let ids = Mutex::new((1..).take(spec.nodes).collect());
-        let cluster =
-            Self { spec, nodes, addresses, ids, links, redis, redis_address, receiver, history };
+        let cluster = Self {
+            spec,
+            nodes,
+            addresses,
+            ids,
+            links,
+            redis,
+            redis_address,
+            receiver,
+            history,
+            deadlines: Deadlines::default(),
+        };
         cluster.start_nodes(&cluster.all()).await?;
         Ok(cluster)
     }
@@ -182,6 +200,15 @@ impl Cluster {
     /// Locks a node.
     pub(crate) async fn node(&self, index: usize) -> MutexGuard<'_, Node> {
         self.nodes[index].lock().await
+    }
+
+    /// Locks a node, and records its exit if nobody has noticed that yet. Otherwise it would still count as running.
+    async fn checked_node(&self, index: usize) -> MutexGuard<'_, Node> {
+        let mut node = self.node(index).await;
+        if let Some(status) = node.try_exit_status() {
+            self.record_exit(index, status);
+        }
+        node
     }
 
     /// Locks a node, or returns `None` if it is already locked.
@@ -218,7 +245,7 @@ impl Cluster {
 
     /// Starts a node if it is not running, without waiting for it to be ready.
     pub(crate) async fn launch(&self, index: usize) -> Result<(), HarnessError> {
-        let mut node = self.node(index).await;
+        let mut node = self.checked_node(index).await;
         if node.is_running() {
             return Ok(());
         }
@@ -231,7 +258,7 @@ impl Cluster {
 
     /// Kills a node with SIGKILL. Returns false if it was not running.
     pub(crate) async fn kill(&self, index: usize) -> bool {
-        let mut node = self.node(index).await;
+        let mut node = self.checked_node(index).await;
         if !node.is_running() {
             return false;
         }
@@ -244,7 +271,7 @@ impl Cluster {
 
     /// Sends SIGTERM and waits for the node to exit. Returns true if it exited cleanly.
     pub(crate) async fn stop(&self, index: usize) -> bool {
-        let mut node = self.node(index).await;
+        let mut node = self.checked_node(index).await;
         let status = node.terminate(STOP_TIMEOUT).await;
         self.links.set_refusing(Endpoint::Node(index), true);
         let code = status.and_then(|status| status.code());
@@ -252,17 +279,14 @@ impl Cluster {
         code == Some(0)
     }
 
-    /// Records the nodes that have exited on their own. Returns true if there were any.
-    pub(crate) fn record_exits(&self) -> bool {
-        let mut noticed = false;
+    /// Records the nodes that have exited on their own, except those that are locked.
+    pub(crate) fn record_exits(&self) {
         for index in self.all() {
             let Some(mut node) = self.node_if_free(index) else { continue };
             if let Some(status) = node.try_exit_status() {
-                noticed = true;
                 self.record_exit(index, status);
             }
         }
-        noticed
     }
 
     /// Records that a node exited on its own.
@@ -321,7 +345,7 @@ fn settings(
     if spec.games.contains(&Game::HarbourNode) {
         settings.push(("NODEJS_PATHS".to_owned(), game::nodejs()?));
     }
-    if !spec.games.is_empty() {
+    if !spec.games.is_empty() || !spec.tables.is_empty() {
         settings.push(("PACKS_DIR".to_owned(), packs.display().to_string()));
         // Scripted games have more choices than the built-in one, and the test players make them quickly.
         settings.push(("SOCKET_EVENTS_BURST".to_owned(), "10000".to_owned()));
@@ -341,7 +365,7 @@ fn base_settings(spec: &ClusterSpec, index: usize) -> Vec<(String, String)> {
         ("JWT_SECRET", SECRET.to_owned()),
         ("CLUSTER_SECRET", SECRET.to_owned()),
         ("BACKEND_SECRET", BACKEND_SECRET.to_owned()),
-        ("GUEST_AUTH", "token".to_owned()),
+        ("GUEST_AUTH", if spec.tables.is_empty() { "token" } else { "open" }.to_owned()),
         // All clients connect from this host.
         ("RATE_LIMIT_AUTH", "0".to_owned()),
         ("RATE_LIMIT_EMAIL", "0".to_owned()),
@@ -354,6 +378,9 @@ fn base_settings(spec: &ClusterSpec, index: usize) -> Vec<(String, String)> {
         ("RAFT_ELECTION_MIN_MS", shortest.to_string()),
         ("RAFT_ELECTION_MAX_MS", longest.to_string()),
     ];
+    if spec.tables.iter().any(|table| table.grace_s == 0) {
+        settings.push(("DISCONNECT_GRACE_PERIOD_TTL", "0".to_owned()));
+    }
     if spec.lying_disks {
         settings.push(("POWERCUT_LIES", "1".to_owned()));
     }

@@ -115,6 +115,11 @@ struct RunArgs {
     /// Rotate between these games with scripted rules instead of playing the built-in one.
     #[arg(long, value_enum, value_delimiter = ',')]
     games: Vec<Game>,
+    /// Play with clocks of seconds, and aim the faults at the seat that is closest to its deadline.
+    ///
+    /// The game is the built-in one, `blitz` or `blitz-state`.
+    #[arg(long, conflicts_with_all = ["fighters", "npm", "tokens"])]
+    tight_clocks: bool,
 }
 
 /// Paths of the server binary and the output.
@@ -166,8 +171,19 @@ impl RunArgs {
             let unknown = || HarnessError::new("read --faults", format!("unknown fault {name}"));
             Kind::from_name(name).ok_or_else(unknown)
         };
+        let has_tables = matches!(self.games[..], [] | [Game::Blitz | Game::BlitzState]);
+        if self.tight_clocks && (!has_tables || self.mode == NetworkMode::Compose) {
+            let reason = "it needs the built-in game, blitz or blitz-state, and no containers";
+            return Err(HarnessError::new("read --tight-clocks", reason));
+        }
+        let workload = WorkloadMix {
+            players: self.fighters,
+            official_clients: self.npm,
+            token_clients: self.tokens,
+            ..WorkloadMix::default()
+        };
         let kinds = match self.faults.as_slice() {
-            [] => Kind::usual(!self.games.is_empty()),
+            [] => Kind::by_default(!self.games.is_empty(), self.tight_clocks),
             [none] if none == "none" => Vec::new(),
             names => names.iter().map(by_name).collect::<Result<_, _>>()?,
         };
@@ -179,12 +195,8 @@ impl RunArgs {
             binary: self.paths.server.clone(),
             kinds,
             overlap: if self.overlap { FaultOverlap::Concurrent } else { FaultOverlap::Sequential },
-            workload: WorkloadMix {
-                players: self.fighters,
-                official_clients: self.npm,
-                token_clients: self.tokens,
-                ..WorkloadMix::default()
-            },
+            workload: if self.tight_clocks { WorkloadMix::BESIDE_TABLES } else { workload },
+            tight_clocks: self.tight_clocks,
             games: self.games.clone(),
             evidence: self.paths.out.join(format!("seed-{seed}")),
             lying_disks: self.lying_disks,

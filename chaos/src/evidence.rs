@@ -15,10 +15,11 @@ use self::applied_log::AppliedLog;
 use self::model::Replay;
 use crate::error::HarnessError;
 use crate::faults::{FaultEffect, Kind, Lane};
+use crate::record::ledger::{LedgerEntry, LedgerEvent};
 use crate::record::log::{self, LogLine};
 use crate::record::{
     self, ActorId, Call, FaultOutcome, HistoryLine, LifecycleEvent, Nanos, OpId, OutcomeClass,
-    RaftStatus, ServerEvent,
+    RaftStatus, SeatResult, ServerEvent,
 };
 
 /// A client operation.
@@ -140,6 +141,14 @@ pub(crate) struct MirrorSample {
     pub(crate) applied: u64,
 }
 
+/// A battle's result, as the backend gets it.
+#[derive(Clone, Debug)]
+pub(crate) struct RecordedResult {
+    pub(crate) room: String,
+    pub(crate) is_aborted: bool,
+    pub(crate) seats: Vec<SeatResult>,
+}
+
 /// The run's parameters, from the first line of the history.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunHeader {
@@ -152,6 +161,7 @@ pub(crate) struct RunHeader {
     pub(crate) rerun_command: String,
     pub(crate) official_clients: u32,
     pub(crate) games: Vec<String>,
+    pub(crate) tight_clocks: bool,
 }
 
 /// All evidence of a run.
@@ -169,6 +179,9 @@ pub(crate) struct Evidence {
     pub(crate) observations: Vec<Observation>,
     /// Each battle's report by room id: the types and digests of its messages.
     pub(crate) reports: BTreeMap<String, Vec<(String, String)>>,
+    /// The entries of each ledger, by player and session.
+    pub(crate) ledgers: BTreeMap<(String, String), Vec<(Nanos, LedgerEntry)>>,
+    pub(crate) results: Vec<RecordedResult>,
     pub(crate) logs: Vec<Vec<LogLine>>,
     pub(crate) applied_log: AppliedLog,
     pub(crate) replay: Replay,
@@ -211,6 +224,7 @@ impl Evidence {
                     again: rerun_command,
                     official_clients,
                     games,
+                    tight_clocks,
                 } => {
                     evidence.header = RunHeader {
                         seed,
@@ -222,6 +236,7 @@ impl Evidence {
                         rerun_command,
                         official_clients,
                         games,
+                        tight_clocks,
                     };
                 }
                 HistoryLine::Invoke { t, op: id, actor, node, call } => {
@@ -247,6 +262,12 @@ impl Evidence {
                 HistoryLine::Received { t: at, node, player, session, socket, event, .. } => {
                     let received = ReceivedEvent { at, node, player, session, socket, event };
                     evidence.events.push(received);
+                }
+                HistoryLine::Ledger { t, player, session, entry } => {
+                    evidence.ledgers.entry((player, session)).or_default().push((t, entry));
+                }
+                HistoryLine::Result { room, is_aborted, seats, .. } => {
+                    evidence.results.push(RecordedResult { room, is_aborted, seats });
                 }
                 HistoryLine::FaultBegins { t, fault, kind, lane, nodes } => {
                     evidence.faults.push(Fault::started(fault, kind, lane, nodes, t));
@@ -297,6 +318,13 @@ impl Evidence {
                 self.faults.push(Fault { ends: at, outcome, ..skipped });
             }
         }
+    }
+
+    /// Whether this player plays at a table with tight clocks, so that only their ledger records what they do.
+    pub(crate) fn has_tight_clocks(&self, player: &str) -> bool {
+        let next = self.ledgers.range((player.to_owned(), String::new())..).next();
+        let first = next.filter(|((it, _), _)| it == player).and_then(|(_, it)| it.first());
+        first.is_some_and(|(_, entry)| matches!(entry.event, LedgerEvent::Terms { .. }))
     }
 
     /// Returns the start time of a phase of the run.

@@ -3,6 +3,7 @@
 //! To add a fault, add a line to the table. If no existing function implements it, add one to the submodule for the
 //! affected component.
 
+mod aim;
 mod clock;
 mod corruption;
 mod disk;
@@ -59,6 +60,8 @@ enum Requirement {
     Delays,
     /// Packet-level links. Proxies cannot drop packets.
     Packets,
+    /// Links that know which end has opened a connection.
+    Proxies,
     Containers,
     /// Scripted games. A run without them has the fault only on request.
     Games,
@@ -74,6 +77,7 @@ impl Requirement {
             Self::Processes | Self::Games => mode != NetworkMode::Compose,
             Self::Delays => mode.can_delay(),
             Self::Packets => mode == NetworkMode::Netns,
+            Self::Proxies => mode == NetworkMode::Proxy,
             Self::Containers => mode == NetworkMode::Compose,
         }
     }
@@ -98,6 +102,8 @@ pub(crate) enum FaultEffect {
     ClockJump,
     /// The node's reads from disk are slow.
     SlowReads,
+    /// The node's rules processes hardly run.
+    SlowRules,
     /// Redis loses its data.
     RedisDataLoss,
 }
@@ -228,7 +234,7 @@ faults! {
         "each read from the leader's disk takes 450 ms longer";
     KillRunners "kill-runners" Nodes [Games] [] process::kill_runners()
         "kill -9 of the processes that run scripted rules, on all nodes";
-    DyingRunners "dying-runners" Nodes [Games] [] owner::dying_runners()
+    DyingRunners "dying-runners" Nodes [Games] [SlowRules] owner::dying_runners()
         "the rules processes of a battle's owner are killed as soon as they start";
     SlowNode "slow-node" Nodes [Games] [] owner::slow()
         "a battle's owner runs for only 30 ms in every 120 ms";
@@ -236,16 +242,51 @@ faults! {
         "the followers can reach only the leader";
     OldOwner "old-owner" Nodes [Peers Games] [Unresponsive] owner::pause_until_replaced()
         "a battle's owner is paused until its battles have moved";
+    NoCallsOut "no-calls-out" Network [Peers Proxies] [Partition] network::degrade(LinkSelector::FromFollower, network::NO_CALLS)
+        "a follower answers its peers, but cannot call them";
+    Drain "drain" Nodes [Peers Processes] [] process::drain()
+        "SIGTERM of a random node, restarted after a delay";
+    LostMajority "lost-majority" Nodes [Peers Processes] [Unresponsive] process::kill_others()
+        "kill -9 of all nodes but one, restarted together";
+    SlowRunners "slow-runners" Nodes [Games] [SlowRules] owner::slow_runners()
+        "the rules processes of a battle's owner run for only 15 ms in every 750 ms";
+    SlowDrain "slow-drain" Nodes [Peers Games] [SlowRules] owner::drain_while_slow()
+        "a battle's owner gets SIGTERM while its rules processes are that slow";
 }
 
 impl Kind {
     /// Returns the faults of a run that names none.
-    pub(crate) fn usual(has_games: bool) -> Vec<Self> {
+    pub(crate) fn by_default(has_games: bool, tight_clocks: bool) -> Vec<Self> {
+        if tight_clocks {
+            return Self::aimed(has_games);
+        }
         Self::ALL
             .iter()
             .copied()
             .filter(|it| has_games || !it.needs().contains(&Requirement::Games))
             .collect()
+    }
+
+    /// Returns the faults that put a single seat or battle in trouble.
+    fn aimed(has_games: bool) -> Vec<Self> {
+        let mut kinds = vec![
+            Self::KillAny,
+            Self::PauseAny,
+            Self::Drain,
+            Self::LostMajority,
+            Self::Isolate,
+            Self::NoCallsOut,
+            Self::LeaderInMinority,
+        ];
+        if has_games {
+            kinds.extend([
+                Self::SlowRunners,
+                Self::SlowDrain,
+                Self::DyingRunners,
+                Self::BrokenRelay,
+            ]);
+        }
+        kinds
     }
 
     pub(crate) fn from_name(name: &str) -> Option<Self> {
@@ -298,7 +339,8 @@ mod tests {
                 &Kind::PauseAny,
                 &Kind::KillRunners,
                 &Kind::DyingRunners,
-                &Kind::SlowNode
+                &Kind::SlowNode,
+                &Kind::SlowRunners
             ]
         );
     }

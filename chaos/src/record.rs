@@ -4,6 +4,7 @@
 
 mod call;
 mod history;
+pub(crate) mod ledger;
 mod line;
 pub(crate) mod log;
 pub(crate) mod times;
@@ -11,7 +12,8 @@ pub(crate) mod times;
 pub(crate) use self::call::{CASUAL, COMPETITIVE, Call, OutcomeClass, PrivateRoomAction};
 pub(crate) use self::history::{History, read};
 pub(crate) use self::line::{
-    FaultOutcome, HistoryLine, LifecycleEvent, PrivateRoomState, RaftStatus, ServerEvent, Vote,
+    FaultOutcome, HistoryLine, LifecycleEvent, PrivateRoomState, RaftStatus, SeatResult,
+    ServerEvent, Vote,
 };
 
 /// Time since the start of the run, in nanoseconds.

@@ -6,6 +6,7 @@ mod observe;
 mod planted;
 mod ratings;
 mod reports;
+mod results;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use tokio::task::JoinSet;
 
 use crate::check::Verdict;
 use crate::client::NpmClient;
-use crate::cluster::{CleanupGuard, Cluster, ClusterSpec, Game, NetworkMode, disk, redis};
+use crate::cluster::{CleanupGuard, Cluster, ClusterSpec, Game, NetworkMode, Table, disk, redis};
 use crate::error::{ErrorContext as _, HarnessError};
 use crate::faults::plan::{FaultOverlap, FaultPlan, PlannedFault, WARM_UP};
 use crate::faults::{self, Kind, Lane};
@@ -31,6 +32,11 @@ const PLANTED_TIMEOUT: Duration = Duration::from_secs(8);
 /// Shorter fault-free warm-up, for runs with a planted bug or scripted games.
 const SHORT_WARM_UP: Duration = Duration::from_secs(2);
 
+/// Additional fault-free time in a run with tight clocks. Only then can a charge be known to be too low.
+const TIGHT_WARM_UP: Duration = Duration::from_secs(8);
+/// Factor by which faults last longer in such a run, so that most outlast the 3 s after which a node is marked dead.
+const TIGHT_FAULT_FACTOR: f64 = 1.75;
+
 /// Configuration of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct RunConfig {
@@ -44,6 +50,8 @@ pub(crate) struct RunConfig {
     pub(crate) workload: WorkloadMix,
     /// Games with scripted rules to rotate between instead of the built-in one.
     pub(crate) games: Vec<Game>,
+    /// Whether to add tables with clocks of seconds, and aim the faults at their seats.
+    pub(crate) tight_clocks: bool,
     /// The evidence directory.
     pub(crate) evidence: PathBuf,
     /// Whether the nodes' disks only pretend to sync.
@@ -75,7 +83,9 @@ impl RunConfig {
         let names: Vec<&str> = kinds.iter().map(|kind| kind.name()).collect();
         let faults = match names.len() {
             0 => " --faults none".to_owned(),
-            _ if *kinds == Kind::usual(!self.games.is_empty()) => String::new(),
+            _ if *kinds == Kind::by_default(!self.games.is_empty(), self.tight_clocks) => {
+                String::new()
+            }
             _ => format!(" --faults {}", names.join(",")),
         };
         let WorkloadMix { players, official_clients, token_clients, .. } = workload;
@@ -88,8 +98,14 @@ impl RunConfig {
             0 => String::new(),
             _ => format!(" --games {}", games.join(",")),
         };
+        let workload = match self.tight_clocks {
+            true => "--tight-clocks".to_owned(),
+            false => {
+                format!("--fighters {players} --npm {official_clients} --tokens {token_clients}")
+            }
+        };
         format!(
-            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {players} --npm {official_clients} --tokens {token_clients}{faults}{lying_disks}{overlap}{games}"
+            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} {workload}{faults}{lying_disks}{overlap}{games}"
         )
     }
 
@@ -103,6 +119,9 @@ impl RunConfig {
         for step in &mut plan.steps {
             step.at -= saved_warm_up;
             step.duration = self.planted.map_or(step.duration, |planted| planted.fault_duration);
+            if self.tight_clocks {
+                step.duration = step.duration.mul_f64(TIGHT_FAULT_FACTOR);
+            }
         }
         plan
     }
@@ -142,6 +161,10 @@ pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
         lying_disks: config.lying_disks,
         planted: config.planted.filter(|it| it.is_enabled).map(|it| it.bug),
         games: config.games.clone(),
+        tables: match config.tight_clocks {
+            true => Table::draw(config.seed, config.games.first()),
+            false => Vec::new(),
+        },
     };
     write_header(config, &plan, &spec, &history);
     let data = tempfile::tempdir().context("create the data directory")?;
@@ -203,6 +226,7 @@ fn write_header(config: &RunConfig, plan: &FaultPlan, spec: &ClusterSpec, histor
         again,
         official_clients,
         games,
+        tight_clocks: config.tight_clocks,
     });
 }
 
@@ -302,6 +326,9 @@ async fn inject_faults(
     if !config.games.is_empty() {
         // On a busy host, the short warm-up would end before the first battle.
         context.wait_for_matches(1).await;
+    }
+    if config.tight_clocks {
+        tokio::time::sleep(TIGHT_WARM_UP).await;
     }
     let started_at = tokio::time::Instant::now();
     let mut sequences = JoinSet::new();

@@ -34,6 +34,7 @@ impl Scenario {
             workload: self.workload,
             games: Vec::new(),
             evidence: out.join(self.name),
+            tight_clocks: false,
             lying_disks: false,
             scenario: Some(self.name),
             planted: None,

@@ -13,6 +13,7 @@ mod private_room;
 mod session;
 mod team;
 mod test_client;
+mod tight_player;
 mod tokens;
 mod view;
 mod watcher;
@@ -82,6 +83,10 @@ impl WorkloadMix {
         private_rooms: 0,
         spectators: 0,
     };
+
+    /// Workload beside the tables with tight clocks. Guests need no token there, so nobody logs out.
+    pub(crate) const BESIDE_TABLES: Self =
+        Self { players: 2, official_clients: 0, token_clients: 0, ..Self::LEGACY };
 }
 
 /// Context shared by all actors.
@@ -186,6 +191,10 @@ pub(crate) fn start(
     }
     for number in 0..mix.rename_groups {
         actors.spawn(names::run(context.clone(), 400 + 10 * number));
+    }
+    let tables = context.cluster.spec.tables.iter();
+    for (actor, table) in (1_000..).zip(tables.flat_map(|it| std::iter::repeat_n(it, it.seats))) {
+        actors.spawn(tight_player::run(TestClient::new(context, actor), table.clone()));
     }
     if is_built_in_game {
         start_newer_clients(context, mix, behaviour, &mut actors);

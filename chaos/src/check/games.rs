@@ -33,7 +33,9 @@ pub(super) fn choices(room: &RoomHistory) -> impl Iterator<Item = (u64, usize, V
     let known = (1..).map_while(|number| room.inputs.get(&number));
     known.filter_map(|(index, _, text)| {
         let (seat, value) = text.strip_prefix("select ")?.split_once(' ')?;
-        Some((*index, seat_index(seat), serde_json::from_str(value).ok()?))
+        // Other fields of the input can follow the value.
+        let value = serde_json::Deserializer::from_str(value).into_iter().next()?.ok()?;
+        Some((*index, seat_index(seat), value))
     })
 }
 

@@ -18,6 +18,10 @@ fn check_ends(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
     for (id, room) in &evidence.replay.rooms {
         let Some(ended) = room.ended else { continue };
+        // I22 judges these, because only the ledgers can explain an abort.
+        if room.players.iter().any(|it| evidence.has_tight_clocks(it)) {
+            continue;
+        }
         findings.count_item();
         let could_not_start =
             || choices(room).next().is_none() && has_team_from_previous_game(evidence, room);

@@ -1,7 +1,8 @@
 //! Part of I5: tickets that fill a battle are matched in the entry that makes them compatible. If that many different
 //! players are still waiting after an entry, the match is being decided outside the replicated state. Tickets that are
 //! paired by rating may have to wait for a similar opponent, and are excluded. So are tickets that are held
-//! until their team has been checked against a new pack, or because the cluster is busy.
+//! until their team has been checked against a new pack, or because the cluster is busy, and those for
+//! tables with tight clocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,7 +51,9 @@ pub(super) fn check_immediate_matching(evidence: &Evidence, findings: &mut Findi
             queue.waiting.clear();
         }
         let player = |session: &&'_ str| session.split(':').next().unwrap_or_default().to_owned();
-        let players: BTreeSet<String> = queue.waiting.iter().map(player).collect();
+        let players = queue.waiting.iter().map(player);
+        let players: BTreeSet<String> =
+            players.filter(|it| !evidence.has_tight_clocks(it)).collect();
         if players.len() >= seats_max(evidence) {
             let what = format!(
                 "after the entry at {index}, {:?} are still waiting unmatched",

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::stream::{BoxStream, SplitSink};
 use futures::{SinkExt as _, StreamExt as _};
@@ -19,7 +19,9 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::codec::{self, Frame};
 use super::http;
+use super::ledger::{LedgerWriter, request_of};
 use super::npm::{NpmClient, NpmSender};
+use crate::record::ledger::LedgerEvent;
 
 /// Stream of received frames. An error ends the stream and gives the reason.
 type FrameStream = BoxStream<'static, Result<String, String>>;
@@ -28,6 +30,8 @@ type FrameStream = BoxStream<'static, Result<String, String>>;
 const SEND_QUEUE_CAPACITY: usize = 64;
 /// Capacity of the event queue. Larger than a whole battle.
 const EVENT_QUEUE_CAPACITY: usize = 8_192;
+/// Interval at which a socket with a ledger notes that it is being run.
+const AWAKE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Connection parameters: the server address, the source address and the credentials.
 #[derive(Clone, Debug)]
@@ -41,6 +45,8 @@ pub(crate) struct ConnectOptions {
     pub(crate) query: Vec<(&'static str, String)>,
     /// The official client, if it is to be used instead of the built-in one.
     pub(crate) npm_client: Option<NpmClient>,
+    /// The session's ledger, and the index of the node.
+    pub(crate) ledger: Option<(Arc<LedgerWriter>, usize)>,
 }
 
 /// Error of a connection attempt.
@@ -76,15 +82,34 @@ pub(crate) enum AckResult {
 /// Pending acks by id. `None` once the connection has ended.
 type PendingAcks = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
 
+/// A frame to send, and its entry in the ledger.
+type Outgoing = (String, Option<LedgerEvent>);
+
+/// A socket's access to its session's ledger, if that has one.
+#[derive(Clone)]
+struct SocketLedger {
+    socket: String,
+    writer: Option<Arc<LedgerWriter>>,
+}
+
+impl SocketLedger {
+    /// Adds an entry for something that cannot have happened before `earliest`.
+    fn add(&self, earliest: Instant, event: LedgerEvent) {
+        if let Some(writer) = &self.writer {
+            writer.add(&self.socket, earliest.elapsed().as_millis() as u64, event);
+        }
+    }
+}
+
 /// A connected client. Dropping it closes the connection without a disconnect packet.
 pub(crate) struct SocketClient {
-    id: String,
-    out: mpsc::Sender<String>,
+    ledger: SocketLedger,
+    out: mpsc::Sender<Outgoing>,
     events: mpsc::Receiver<SocketEvent>,
     pending_acks: PendingAcks,
     next_ack: AtomicU64,
     prompt: Mutex<Option<u64>>,
-    tasks: [JoinHandle<()>; 2],
+    task: JoinHandle<()>,
 }
 
 impl SocketClient {
@@ -94,10 +119,15 @@ impl SocketClient {
         timeout: Duration,
     ) -> Result<Self, ConnectError> {
         let connecting = tokio::time::timeout(timeout, Self::open(options));
-        connecting.await.unwrap_or_else(|_| Err(ConnectError::Lost("no answer in time".to_owned())))
+        connecting.await.unwrap_or_else(|_| {
+            // The node may still open the session, and then sees a player who has left.
+            options.ledger.iter().for_each(|(ledger, _)| ledger.note(LedgerEvent::GaveUp));
+            Err(ConnectError::Lost("no answer in time".to_owned()))
+        })
     }
 
     async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
+        let started_at = Instant::now();
         let (mut sink, mut incoming) = match &options.npm_client {
             Some(npm) => {
                 let (sender, incoming) = npm.open(options);
@@ -112,7 +142,10 @@ impl SocketClient {
             match codec::decode(&frame.map_err(ConnectError::Lost)?) {
                 Ok(Frame::Connected(ref body)) if let Some(id) = body["sid"].as_str() => {
                     options.npm_client.iter().for_each(NpmClient::mark_connected);
-                    return Ok(Self::run(id.to_owned(), sink, incoming));
+                    let (writer, node) = options.ledger.clone().unzip();
+                    let ledger = SocketLedger { socket: id.to_owned(), writer };
+                    ledger.add(started_at, LedgerEvent::Opened { node: node.unwrap_or_default() });
+                    return Ok(Self::run(ledger, sink, incoming));
                 }
                 Ok(Frame::Refused(text)) => return Err(ConnectError::Rejected(text)),
                 Ok(Frame::Ping) if sink.send(codec::PONG.to_owned()).await => {}
@@ -122,33 +155,32 @@ impl SocketClient {
         }
     }
 
-    fn run(id: String, mut sink: FrameSink, source: FrameStream) -> Self {
-        let (out, mut outgoing) = mpsc::channel::<String>(SEND_QUEUE_CAPACITY);
+    fn run(ledger: SocketLedger, mut sink: FrameSink, source: FrameStream) -> Self {
+        let (out, mut outgoing) = mpsc::channel::<Outgoing>(SEND_QUEUE_CAPACITY);
         let (event_tx, events) = mpsc::channel(EVENT_QUEUE_CAPACITY);
         let pending_acks: PendingAcks = Arc::new(Mutex::new(Some(BTreeMap::new())));
-        let writer = tokio::spawn(async move {
-            while let Some(text) = outgoing.recv().await {
+        let written = ledger.clone();
+        let writer = async move {
+            while let Some((text, entry)) = outgoing.recv().await {
                 if !sink.send(text).await {
                     break;
                 }
+                entry.into_iter().for_each(|entry| written.add(Instant::now(), entry));
             }
+        };
+        let acks = pending_acks.clone();
+        let reader = read(source, ledger.clone(), out.clone(), event_tx, acks, Instant::now());
+        // With one task for both, a request is in the ledger before its ack.
+        let task = tokio::spawn(async move {
+            tokio::join!(writer, reader);
         });
-        let reader = tokio::spawn(read(source, out.clone(), event_tx, pending_acks.clone()));
-        let next_ack = AtomicU64::new(0);
-        Self {
-            id,
-            out,
-            events,
-            pending_acks,
-            next_ack,
-            prompt: Mutex::default(),
-            tasks: [writer, reader],
-        }
+        let (next_ack, prompt) = (AtomicU64::new(0), Mutex::default());
+        Self { ledger, out, events, pending_acks, next_ack, prompt, task }
     }
 
     /// Returns the socket id assigned by the server.
     pub(crate) fn id(&self) -> &str {
-        &self.id
+        &self.ledger.socket
     }
 
     /// Returns the prompt that the last ack has named.
@@ -171,7 +203,8 @@ impl SocketClient {
         }
         let request = async {
             let args: Vec<Value> = args.iter().copied().cloned().collect();
-            let sent = self.out.send(codec::event(name, &args, Some(id))).await;
+            let entry = LedgerEvent::Sent { ack: id, request: request_of(name, &args) };
+            let sent = self.out.send((codec::event(name, &args, Some(id)), Some(entry))).await;
             sent.map_err(|_| "the connection is gone")?;
             ack_rx.await.map_err(|_| "the connection ended first")
         };
@@ -208,7 +241,8 @@ impl SocketClient {
 
     /// Disconnects gracefully with a disconnect packet.
     pub(crate) async fn leave(self) {
-        let _ = self.out.send("41".to_owned()).await;
+        self.ledger.add(Instant::now(), LedgerEvent::Closed);
+        let _ = self.out.send(("41".to_owned(), None)).await;
         // Give the writer time to send it. Losing it here is no different from losing it on the network.
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -271,23 +305,42 @@ async fn open_built_in(options: &ConnectOptions) -> Result<(FrameSink, FrameStre
 
 async fn read(
     mut source: FrameStream,
-    out: mpsc::Sender<String>,
+    ledger: SocketLedger,
+    out: mpsc::Sender<Outgoing>,
     event_tx: mpsc::Sender<SocketEvent>,
     pending_acks: PendingAcks,
+    opened_at: Instant,
 ) {
     let (mut by_server, mut reason) = (false, "the stream ended".to_owned());
-    while let Some(frame) = source.next().await {
+    // The last two times at which there was nothing to read. The runtime may not have looked again for the second, so a
+    // frame has arrived at any time since the first.
+    let mut idle_at = [opened_at; 2];
+    loop {
+        let frame = tokio::select! {
+            biased;
+            frame = source.next() => frame,
+            () = tokio::time::sleep(AWAKE_INTERVAL), if ledger.writer.is_some() => {
+                idle_at = [idle_at[1], Instant::now()];
+                continue;
+            }
+        };
         let text = match frame {
-            Ok(text) => text,
-            Err(end) => {
+            Some(Ok(text)) => text,
+            Some(Err(end)) => {
                 reason = end;
                 break;
             }
+            None => break,
         };
-        match codec::decode(&text) {
-            Ok(Frame::Ping) => drop(out.try_send(codec::PONG.to_owned())),
+        let frame = codec::decode(&text);
+        if let Some(event) = ledger.writer.as_ref().and_then(|it| it.event_of(frame.as_ref().ok()?))
+        {
+            ledger.add(idle_at[0], event);
+        }
+        match frame {
+            Ok(Frame::Ping) => drop(out.try_send((codec::PONG.to_owned(), None))),
             Ok(Frame::Event(name, _)) if name == "ping" => {
-                drop(out.try_send(codec::event("pong", &[], None)));
+                drop(out.try_send((codec::event("pong", &[], None), None)));
             }
             Ok(Frame::Event(name, args)) => {
                 let argument = args.into_iter().next().unwrap_or_default();
@@ -312,6 +365,7 @@ async fn read(
             }
         }
     }
+    ledger.add(idle_at[0], LedgerEvent::Lost);
     // Dropping the senders fails all pending acks.
     drop(pending_acks.lock().take());
     let _ = event_tx.send(SocketEvent::Disconnected { by_server, reason }).await;
@@ -319,7 +373,8 @@ async fn read(
 
 impl Drop for SocketClient {
     fn drop(&mut self) {
-        // The tasks own both halves of the stream, so aborting them closes the connection.
-        self.tasks.iter().for_each(JoinHandle::abort);
+        self.ledger.add(Instant::now(), LedgerEvent::Closed);
+        // The task owns both halves of the stream, so aborting it closes the connection.
+        self.task.abort();
     }
 }

@@ -1,4 +1,4 @@
-//! Games with scripted rules: the project's examples and `rounds.js`, which nodes load as packs.
+//! Games with scripted rules: the project's examples, `blitz.js` and `rounds.js`, which nodes load as packs.
 
 use std::fs;
 use std::path::Path;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 
 use super::host::run;
+use super::tables::{Table, copy_built_in_pack};
 use crate::client::{PACKAGES_DIR, are_installed};
 use crate::error::{ErrorContext as _, HarnessError};
 use crate::record::CASUAL;
@@ -20,6 +21,10 @@ const BUNDLE: &str =
 /// A scripted game.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Game {
+    /// A few moves by two or four players, for tight clocks.
+    Blitz,
+    /// Blitz, replicating its state.
+    BlitzState,
     /// Cards for two to five. The number of players in the queue decides the number of seats.
     Bullseye,
     /// Two captains bid for ships.
@@ -38,12 +43,15 @@ impl Game {
     /// Number of seats at which a battle of Bullseye starts at once.
     pub(crate) const BULLSEYE_SEATS_MAX: usize = 5;
     /// Time after which a player of Rounds who has not chosen loses.
-    pub(crate) const ROUNDS_TURN: Duration = Duration::from_secs(3);
+    const ROUNDS_TURN: Duration = Duration::from_secs(3);
+    pub(crate) const BLITZ: [Self; 2] = [Self::Blitz, Self::BlitzState];
     pub(crate) const ROUNDS: [Self; 2] = [Self::Rounds, Self::RoundsState];
 
     /// Returns the game's directory name, which is also its pack id.
     pub(crate) fn name(self) -> &'static str {
         match self {
+            Self::Blitz => "blitz",
+            Self::BlitzState => "blitz-state",
             Self::Bullseye => "bullseye",
             Self::Harbour => "harbour",
             Self::HarbourNode => "harbour-node",
@@ -56,9 +64,9 @@ impl Game {
     /// Whether the game's rules are present or can be built.
     pub(crate) fn is_installed(self) -> bool {
         match self {
-            Self::Bullseye | Self::Harbour | Self::Rounds | Self::RoundsState => true,
             Self::HarbourNode => nodejs().is_ok(),
             Self::Showdown => are_installed(&["esbuild", "@pkmn/sim", "@pkmn/randoms"]),
+            _ => true,
         }
     }
 
@@ -79,8 +87,8 @@ impl Game {
         }
         let operation = format!("build the {} pack", self.name());
         fs::create_dir_all(dir).context(&operation)?;
-        if Self::ROUNDS.contains(&self) {
-            return self.write_rounds(dir).context(&operation);
+        if Self::ROUNDS.contains(&self) || Self::BLITZ.contains(&self) {
+            return self.write_own(dir).context(&operation);
         }
         let mut files = vec!["pack.json", "look.js"];
         if self == Self::Bullseye {
@@ -99,15 +107,20 @@ impl Game {
         Ok(())
     }
 
-    fn write_rounds(self, dir: &Path) -> std::io::Result<()> {
-        let mode = if self == Self::Rounds { "'choices'" } else { "'state'" };
-        fs::write(dir.join("rules.js"), include_str!("rounds.js").replace("'choices'", mode))?;
-        let manifest = serde_json::json!({"id": self.name(), "rules": "rules.js"});
+    /// Writes the pack of Rounds or Blitz.
+    fn write_own(self, dir: &Path) -> std::io::Result<()> {
+        let mut manifest = serde_json::json!({"id": self.name(), "rules": "rules.js"});
+        let (rules, keys) = if Self::BLITZ.contains(&self) {
+            manifest["seats"] = serde_json::json!({"min": 2, "max": 4});
+            (include_str!("blitz.js"), "seats = 2".to_owned())
+        } else {
+            let turn = Self::ROUNDS_TURN.as_secs();
+            (include_str!("rounds.js"), format!("[clocks]\nturn = {turn}\ntimeout = 'lose'"))
+        };
+        let mode = if matches!(self, Self::Rounds | Self::Blitz) { "'choices'" } else { "'state'" };
+        fs::write(dir.join("rules.js"), rules.replace("'choices'", mode))?;
         fs::write(dir.join("pack.json"), manifest.to_string())?;
-        let rule_set = format!(
-            "id = '{CASUAL}'\ndefault = true\nrating = 'elo'\n[clocks]\nturn = {}\ntimeout = 'lose'\n",
-            Self::ROUNDS_TURN.as_secs()
-        );
+        let rule_set = format!("id = '{CASUAL}'\ndefault = true\nrating = 'elo'\n{keys}\n");
         fs::create_dir(dir.join("rulesets"))?;
         fs::write(dir.join("rulesets/casual.toml"), rule_set)
     }
@@ -123,11 +136,17 @@ fn ask_nodejs(expression: &str) -> Result<String, HarnessError> {
     Ok(run(Command::new("node").args(["-p", &text]), "")?.trim().to_owned())
 }
 
-/// Builds the games' packs in the given directory. A new cluster activates the first one.
-pub(super) fn pack(games: &[Game], dir: &Path) -> Result<(), HarnessError> {
+/// Builds the games' packs in the given directory. A new cluster activates the first one, which gets the tables.
+pub(super) fn pack(games: &[Game], tables: &[Table], dir: &Path) -> Result<(), HarnessError> {
     // Nodes load packs in the order of their directory names.
-    let named = (1..).zip(games).map(|(number, game)| (format!("{number}-{}", game.name()), game));
-    named.into_iter().try_for_each(|(name, game)| game.pack(&dir.join(name)))
+    for (number, game) in (1..).zip(games) {
+        game.pack(&dir.join(format!("{number}-{}", game.name())))?;
+    }
+    let first = dir.join(format!("1-{}", games.first().map_or("built-in", |game| game.name())));
+    if games.is_empty() && !tables.is_empty() {
+        copy_built_in_pack(&first).context("copy the built-in pack")?;
+    }
+    tables.iter().try_for_each(|it| it.write(&first, !games.is_empty())).context("add the tables")
 }
 
 #[cfg(test)]
@@ -137,7 +156,7 @@ mod tests {
     #[test]
     fn pack_dirs_follow_the_order_of_the_games() {
         let dir = tempfile::tempdir().expect("create a directory");
-        pack(&[Game::Harbour, Game::Harbour], dir.path()).expect("the example's rules exist");
+        pack(&[Game::Harbour, Game::Harbour], &[], dir.path()).expect("the example's rules exist");
         for name in ["1-harbour", "2-harbour"] {
             let manifest = fs::read_to_string(dir.path().join(name).join("pack.json"));
             let manifest: serde_json::Value =

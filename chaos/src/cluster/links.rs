@@ -47,6 +47,8 @@ pub(crate) struct Link {
 pub(crate) struct LinkCondition {
     /// Whether traffic is blocked: buffered by proxies, or dropped.
     pub(crate) blocked: bool,
+    /// Whether both directions of the connections that the link's source has opened are blocked. Only for proxies.
+    pub(crate) blocks_calls: bool,
     /// Added latency, plus a random amount of up to `jitter`.
     pub(crate) delay: Duration,
     pub(crate) jitter: Duration,

@@ -1,8 +1,11 @@
 //! Replaces nodes as an operator would: with the server's own CLI commands, each directed at a node through its data
 //! directory.
 
+use std::collections::BTreeMap;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
+
+use serde_json::Value;
 
 use super::Cluster;
 use super::links::Endpoint;
@@ -49,6 +52,15 @@ impl Cluster {
         }
         let message = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         Err(HarnessError::new(operation, message))
+    }
+
+    /// Asks a node for the id of each live battle's owner, by room. A node's log cannot tell, because it lacks the ends
+    /// that came in a snapshot.
+    pub(crate) async fn live_owners(&self, index: usize) -> BTreeMap<String, u64> {
+        let output = self.command(index, &["room", "list", "--state", "live", "--json"]).await;
+        let list: Value = serde_json::from_slice(&output.unwrap_or_default()).unwrap_or_default();
+        let owner = |it: &Value| Some((it["roomId"].as_str()?.to_owned(), it["home"].as_u64()?));
+        list["rooms"].as_array().into_iter().flatten().filter_map(owner).collect()
     }
 
     /// Runs a CLI command, retrying while it fails with a retryable error.

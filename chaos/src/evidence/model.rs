@@ -51,7 +51,6 @@ pub(crate) struct RoomHistory {
     pub(crate) ended: Option<u64>,
     /// The result, unless the battle was aborted.
     pub(crate) result: Option<BattleResult>,
-    pub(crate) is_lost_on_time: bool,
     /// Request id under which the battle's abort was logged.
     pub(crate) aborted_by: Option<String>,
     /// The seats whose players are disconnected or have left.
@@ -331,7 +330,6 @@ impl Replay {
     fn end(&mut self, index: u64, room: &str, how: &[&str]) {
         let known = self.rooms.entry(room.to_owned()).or_default();
         known.result = BattleResult::parse(how, known.players.len());
-        known.is_lost_on_time = how.contains(&"TotalTimeTimeout");
         let before = known.ended.replace(index);
         let seats = known.seats.clone();
         for session in seats {

@@ -74,7 +74,7 @@ async fn wait_for_a_write(injection: &Injection<'_>, index: usize) {
 /// Flips one bit in a node's files. The node may refuse to start and log the reason, in which case it is replaced as an
 /// operator would do. If it starts, all invariants must hold.
 pub(super) async fn bit_flip(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
-    let victim = injection.random_node();
+    let victim = injection.any_node();
     injection.record_start(&[victim]);
     let killed = injection.cluster.kill(victim).await;
     let dir = injection.cluster.node(victim).await.dir().to_owned();
@@ -89,8 +89,6 @@ pub(super) async fn bit_flip(injection: &mut Injection<'_>) -> Result<FaultOutco
         injection.record_observation("starts-with-a-flipped-bit", &flipped);
         return Ok(FaultOutcome::installed_if(killed, "the node was not running"));
     };
-    // Record the node's exit, if it has not been recorded yet.
-    injection.cluster.record_exits();
     injection.record_observation("refuses-a-flipped-bit", &error);
     if injection.cluster.kill(victim).await {
         injection.record_observation("not-ready", &error);

@@ -9,6 +9,7 @@ use std::time::Duration;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
+use super::aim::take_aim;
 use super::plan::PlannedFault;
 use super::{Kind, act};
 use crate::cluster::Cluster;
@@ -32,6 +33,8 @@ pub(super) struct Injection<'a> {
     pub(super) kind: Kind,
     pub(super) duration: Duration,
     pub(super) rng: ChaCha8Rng,
+    /// The node that a seat close to its deadline depends on.
+    pub(super) aim: Option<usize>,
     number: u32,
 }
 
@@ -57,7 +60,7 @@ impl Injection<'_> {
     pub(super) async fn victim(&mut self, target: FaultTarget) -> Option<usize> {
         match target {
             FaultTarget::Leader => self.leader().await,
-            FaultTarget::Any => Some(self.random_node()),
+            FaultTarget::Any => Some(self.any_node()),
         }
     }
 
@@ -72,6 +75,11 @@ impl Injection<'_> {
             }
         };
         tokio::time::timeout(LEADER_TIMEOUT, wait).await.ok()
+    }
+
+    /// Returns the node that the fault is aimed at, or else a random one.
+    pub(super) fn any_node(&mut self) -> usize {
+        self.aim.unwrap_or_else(|| self.random_node())
     }
 
     /// Returns a random node.
@@ -127,7 +135,10 @@ pub(super) async fn wait_until(timeout: Duration, mut is_met: impl FnMut() -> bo
 pub(crate) async fn inject(cluster: &Cluster, number: u32, step: &PlannedFault) -> FaultOutcome {
     let rng = ChaCha8Rng::seed_from_u64(step.salt);
     let mut injection =
-        Injection { cluster, kind: step.kind, duration: step.duration, rng, number };
+        Injection { cluster, kind: step.kind, duration: step.duration, rng, aim: None, number };
+    if !cluster.spec.tables.is_empty() {
+        injection.aim = take_aim(&mut injection).await;
+    }
     let outcome = match act(&mut injection).await {
         Ok(outcome) => outcome,
         Err(error) => FaultOutcome::indeterminate(error),

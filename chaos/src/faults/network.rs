@@ -9,12 +9,14 @@ use crate::error::HarnessError;
 
 const HEALTHY: LinkCondition = LinkCondition {
     blocked: false,
+    blocks_calls: false,
     delay: Duration::ZERO,
     jitter: Duration::ZERO,
     bytes_per_second: None,
     loss_percent: 0,
 };
 pub(super) const BLOCKED: LinkCondition = LinkCondition { blocked: true, ..HEALTHY };
+pub(super) const NO_CALLS: LinkCondition = LinkCondition { blocks_calls: true, ..HEALTHY };
 pub(super) const DELAYED: LinkCondition = LinkCondition {
     delay: Duration::from_millis(50),
     jitter: Duration::from_millis(50),
@@ -37,6 +39,7 @@ pub(super) enum LinkSelector {
     FromLeader,
     /// Links between a follower and its peers.
     OfFollower,
+    FromFollower,
     /// Links between a random node and both its peers and Redis.
     OfAnyAndRedis,
     /// Links between the leader and one follower.
@@ -52,14 +55,16 @@ pub(super) async fn degrade(
     let Some(leader) = injection.leader().await else {
         return Ok(FaultOutcome::skipped("there is no leader"));
     };
-    let follower = injection.random_node_except(leader);
+    let aim = injection.aim.filter(|it| *it != leader);
+    let follower = aim.unwrap_or_else(|| injection.random_node_except(leader));
     let (targets, links) = match links {
         LinkSelector::OfLeader => (vec![leader], peer_links(injection, leader)),
         LinkSelector::ToLeader => (vec![leader], inbound_links(injection, leader)),
         LinkSelector::FromLeader => (vec![leader], outbound_links(injection, leader)),
         LinkSelector::OfFollower => (vec![follower], peer_links(injection, follower)),
+        LinkSelector::FromFollower => (vec![follower], outbound_links(injection, follower)),
         LinkSelector::OfAnyAndRedis => {
-            let victim = injection.random_node();
+            let victim = injection.any_node();
             let redis = injection
                 .cluster
                 .redis

@@ -37,12 +37,26 @@ pub(super) async fn kill(
 }
 
 pub(super) async fn kill_all(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
-    let all = injection.cluster.all();
-    injection.record_start(&all);
-    let killing = all.iter().map(|index| injection.cluster.kill(*index));
+    kill_together(injection, &injection.cluster.all()).await
+}
+
+pub(super) async fn kill_others(
+    injection: &mut Injection<'_>,
+) -> Result<FaultOutcome, HarnessError> {
+    let mut others = injection.cluster.all();
+    others.remove(injection.any_node());
+    kill_together(injection, &others).await
+}
+
+async fn kill_together(
+    injection: &Injection<'_>,
+    victims: &[usize],
+) -> Result<FaultOutcome, HarnessError> {
+    injection.record_start(victims);
+    let killing = victims.iter().map(|index| injection.cluster.kill(*index));
     let killed = futures::future::join_all(killing).await;
     injection.hold().await;
-    let restarted = injection.restart(&all).await;
+    let restarted = injection.restart(victims).await;
     let all_died = killed.iter().all(|killed| *killed);
     Ok(FaultOutcome::installed_if(
         all_died && restarted,
@@ -69,7 +83,7 @@ pub(super) async fn kill_runners_of(injection: &Injection<'_>, index: usize) -> 
 }
 
 /// Returns a node's child processes, which all run rules.
-fn children_of(node: u32) -> Vec<Pid> {
+pub(super) fn children_of(node: u32) -> Vec<Pid> {
     let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let as_child = |process: std::fs::DirEntry| {
         let stat = std::fs::read_to_string(process.path().join("stat")).ok()?;
@@ -83,16 +97,27 @@ fn children_of(node: u32) -> Vec<Pid> {
 pub(super) async fn rolling(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
     let all = injection.cluster.all();
     injection.record_start(&all);
-    let (mut graceful, mut restarted) = (true, true);
+    let mut restarted = true;
     for index in all {
-        graceful &= injection.cluster.stop(index).await;
+        stop(injection, index).await;
         restarted &= injection.restart(&[index]).await;
     }
-    if !graceful {
+    Ok(FaultOutcome::installed_if(restarted, "a node did not restart"))
+}
+
+pub(super) async fn drain(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
+    let victim = injection.any_node();
+    injection.record_start(&[victim]);
+    tokio::join!(stop(injection, victim), injection.hold());
+    Ok(FaultOutcome::installed_if(injection.restart(&[victim]).await, "the node did not restart"))
+}
+
+/// Sends SIGTERM to a node, and records it if the node does not exit cleanly.
+pub(super) async fn stop(injection: &Injection<'_>, index: usize) {
+    if !injection.cluster.stop(index).await {
         injection
             .record_observation("no-orderly-stop", &"a node did not exit with code 0 on SIGTERM");
     }
-    Ok(FaultOutcome::installed_if(restarted, "a node did not restart"))
 }
 
 pub(super) async fn pause_leader(
@@ -107,7 +132,7 @@ pub(super) async fn pause_leader(
 }
 
 pub(super) async fn pause_any(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
-    let (victim, duration) = (injection.random_node(), injection.duration);
+    let (victim, duration) = (injection.any_node(), injection.duration);
     pause(injection, victim, duration).await
 }
 

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::ledger::LedgerEntry;
 use super::{ActorId, Call, Nanos, OpId, OutcomeClass};
 
 /// State of a private room, as sent to its members.
@@ -91,9 +92,13 @@ pub(crate) enum ServerEvent {
     },
 }
 
-impl ServerEvent {
-    /// The reason for a disconnect that the player has chosen.
-    pub(crate) const CLOSED_BY_CLIENT: &str = "closed by the client";
+/// How a battle ended for one seat.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SeatResult {
+    pub(crate) player: String,
+    /// Such as `played` or `timed_out`.
+    pub(crate) status: String,
+    pub(crate) place: u64,
 }
 
 /// A lifecycle event of a node's process.
@@ -190,6 +195,8 @@ pub(crate) enum HistoryLine {
         /// The games with scripted rules, in the order in which they are played.
         #[serde(default)]
         games: Vec<String>,
+        #[serde(default)]
+        tight_clocks: bool,
     },
     Invoke {
         t: Nanos,
@@ -221,6 +228,21 @@ pub(crate) enum HistoryLine {
         socket: String,
         #[serde(flatten)]
         event: ServerEvent,
+    },
+    /// An entry of a session's ledger.
+    Ledger {
+        t: Nanos,
+        player: String,
+        session: String,
+        #[serde(flatten)]
+        entry: LedgerEntry,
+    },
+    /// A battle's result, as the backend gets it.
+    Result {
+        t: Nanos,
+        room: String,
+        is_aborted: bool,
+        seats: Vec<SeatResult>,
     },
     FaultBegins {
         t: Nanos,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 
-use super::{ratings, reports};
+use super::{ratings, reports, results};
 use crate::client::{HttpRequest, HttpResponse};
 use crate::cluster::{REDIS_PREFIX, redis};
 use crate::error::HarnessError;
@@ -34,6 +34,7 @@ pub(super) async fn run_full(context: &WorkloadContext) -> Result<(), HarnessErr
     converge(&context, "converged").await;
     play_battle(&context, FIRST_BATTLE_ACTOR).await;
     read_back(&context, "final-reads").await?;
+    results::read(&context).await;
     check_mirror(&context).await;
     context.history.phase("all-killed");
     for index in context.cluster.all() {
@@ -62,6 +63,7 @@ pub(super) async fn run_short(context: &WorkloadContext) -> Result<(), HarnessEr
     let (context, _stop) = WorkloadContext::new(context.cluster.clone(), context.seed ^ 0xF1AA1E);
     converge(&context, "converged").await;
     read_back(&context, "final-reads").await?;
+    results::read(&context).await;
     context.history.phase("end");
     Ok(())
 }

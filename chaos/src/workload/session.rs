@@ -2,6 +2,7 @@
 //! owns the session decides what to do with it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::distr::{Alphanumeric, SampleString as _};
@@ -10,7 +11,7 @@ use serde_json::Value;
 use super::battle_client::content_digest;
 use super::private_room::parse_private_room;
 use super::test_client::{Guest, OpResult, TestClient};
-use crate::client::{ConnectOptions, SocketClient, SocketEvent};
+use crate::client::{ConnectOptions, LedgerWriter, SocketClient, SocketEvent};
 use crate::cluster::Game;
 use crate::record::{Call, HistoryLine, OutcomeClass, PrivateRoomState, ServerEvent};
 
@@ -27,6 +28,8 @@ pub(crate) struct PlayerSession {
     pub(super) private_room: Option<PrivateRoomState>,
     /// In the extended protocol, the current battle's room and the sequence number of its next message.
     cursor: Option<(String, i64)>,
+    /// Absent for the official client, whose process can be starved unnoticed.
+    ledger: Option<Arc<LedgerWriter>>,
 }
 
 impl PlayerSession {
@@ -34,7 +37,18 @@ impl PlayerSession {
     pub(super) fn new(mut client: TestClient, guest: Guest) -> Self {
         let session = Alphanumeric.sample_string(&mut client.rng, SESSION_CHARS);
         let node = client.random_node();
-        Self { client, guest, session, node, socket: None, private_room: None, cursor: None }
+        let ledger = || LedgerWriter::new(client.context.history.clone(), &guest.player, &session);
+        let ledger = client.npm_client.is_none().then(ledger);
+        Self {
+            client,
+            guest,
+            session,
+            node,
+            socket: None,
+            private_room: None,
+            cursor: None,
+            ledger,
+        }
     }
 
     /// Disconnects and returns the client.
@@ -78,6 +92,7 @@ impl PlayerSession {
             token: Some(self.guest.access_token.clone()),
             query,
             npm_client: self.client.npm_client.clone(),
+            ledger: self.ledger.clone().map(|ledger| (ledger, self.node)),
         };
         let (player, session) = self.ids();
         let on_rejected = |text: &str| OpResult {
@@ -95,7 +110,7 @@ impl PlayerSession {
     pub(super) fn switch_node(&mut self) {
         self.record_event(ServerEvent::Disconnected {
             by_server: false,
-            reason: ServerEvent::CLOSED_BY_CLIENT.to_owned(),
+            reason: "closed by the client".to_owned(),
         });
         self.socket = None;
         self.node = self.client.other_node(self.node);

@@ -62,6 +62,7 @@ async fn verify(client: &TestClient, node: usize, guest: &Guest) {
 /// Connects a socket with the token, then disconnects.
 async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
     let options = ConnectOptions {
+        ledger: None,
         address: client.context.cluster.address(node),
         from: client.from,
         player: guest.player.clone(),

@@ -32,6 +32,7 @@ const AREAS = [
   [/^docs\/tutorial\.md/, /^js\/rules\/play\.\S+ the manual/],
   [/^tests\/js\/conformance\/.*\.mjs/, /^conformance\//],
   [/^chaos\/(bugs|src\/check)/, /^bugs /],
+  [/^crates\/battle\/src\/clocks|^chaos\/src\/.*(ledger|tight_player)/, /^chaos-clocks/],
   [/^(chaos\/src\/cluster|tests\/netns)/, /^netns-test/],
 ]
 

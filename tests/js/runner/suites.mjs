@@ -89,6 +89,7 @@ function commands(seed, isShare) {
     make('release', 'demo', { compiles: true }),
     // These run alone, because a busy host makes them inconclusive.
     make('slow', 'bugs', { compiles: true, weight: CAPACITY, env: { BUGS: isShare ? `--rotate ${seed}` : '' } }),
+    make('slow', `chaos-clocks SEED=${seed} UNKNOWN=fine`, { name: 'chaos-clocks', compiles: true, weight: CAPACITY }),
     make('slow', 'netns-test', { compiles: true, weight: CAPACITY, needsRoot: true }),
     make('release', 'outage', { compiles: true, weight: CAPACITY, env: { OUTAGE: '20 30 10' } }),
     make('release', `chaos-conclusive SEED=${seed}`, { name: 'chaos', compiles: true, weight: CAPACITY }),

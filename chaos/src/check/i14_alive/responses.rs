@@ -76,7 +76,7 @@ fn waited_for_owner(evidence: &Evidence, op: &Op) -> bool {
     let mut suspended_at = None;
     room.inputs.values().any(|(index, _, text)| {
         let Some(at) = evidence.applied_log.first_logged_at.get(index) else { return false };
-        if text.starts_with("suspend ") {
+        if text.starts_with("suspend") {
             suspended_at.get_or_insert(*at);
         }
         text == "resume"

@@ -194,7 +194,7 @@ async fn proxy_connection(
     link: Link,
     net: &ProxyState,
 ) -> std::io::Result<()> {
-    net.wait_until_unblocked(link, 0).await;
+    net.wait_until_unblocked(link, link, 0).await;
     let callee = TcpStream::connect(("127.0.0.1", target)).await?;
     forward(caller, callee, link, net).await
 }
@@ -204,14 +204,15 @@ impl ProxyState {
         self.faults.borrow().conditions.get(&link).copied().unwrap_or_default()
     }
 
-    /// Waits while the link is blocked.
-    async fn wait_until_unblocked(&self, link: Link, bytes: usize) {
-        if self.condition(link).blocked {
+    /// Waits while the link is blocked for a connection that was opened over `call`.
+    async fn wait_until_unblocked(&self, link: Link, call: Link, bytes: usize) {
+        let is_blocked = |faults: &LinkFaults| {
+            faults.conditions.get(&link).is_some_and(|it| it.blocked)
+                || faults.conditions.get(&call).is_some_and(|it| it.blocks_calls)
+        };
+        if is_blocked(&self.faults.borrow()) {
             self.count_affected(link, bytes.max(1));
-            let mut faults = self.faults.subscribe();
-            let is_blocked =
-                |faults: &LinkFaults| faults.conditions.get(&link).is_some_and(|it| it.blocked);
-            let _ = faults.wait_for(|faults| !is_blocked(faults)).await;
+            let _ = self.faults.subscribe().wait_for(|faults| !is_blocked(faults)).await;
         }
     }
 

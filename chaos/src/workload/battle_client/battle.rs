@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom as _;
 use serde_json::{Value, json};
 
 use super::BattleClient;
-use crate::client::SocketClient;
+use crate::client::{SocketClient, prompts_player};
 use crate::record::{Call, OutcomeClass, ServerEvent};
 use crate::workload::test_client::OpResult;
 
@@ -35,8 +35,7 @@ impl BattleClient {
 
     pub(super) async fn battle_message(&mut self, message: &Value) {
         let Some(sequence) = message["sequenceId"].as_i64() else { return };
-        let kind = message["type"].as_str().unwrap_or_default().to_owned();
-        let is_prompted = prompts_player(&kind, &message["data"], &self.session.guest.player);
+        let is_prompted = prompts_player(message, &self.session.guest.player);
         let room = self.room.clone().unwrap_or_default();
         self.session.record_event(battle_event(room, sequence, message));
         self.record_view(|view| view.apply_message(message));
@@ -170,17 +169,6 @@ fn hash(value: &impl Hash) -> String {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     format!("{:016x}", hasher.finish())
-}
-
-/// Whether a message prompts this player to choose.
-fn prompts_player(kind: &str, data: &Value, player: &str) -> bool {
-    match kind {
-        "TURN_ACTION" | "FORCED_SWITCH" => {
-            data["player"].as_array().is_some_and(|players| players.contains(&json!(player)))
-        }
-        "FAINT_SWITCH" => data["player"] == player,
-        _ => false,
-    }
 }
 
 /// Whether a result indicates that the battle no longer exists.

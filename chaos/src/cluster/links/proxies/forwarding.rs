@@ -33,8 +33,8 @@ pub(super) async fn forward(
     let (from_callee, to_callee) = callee.into_split();
     let reverse = Link { from: link.to, to: link.from };
     tokio::select! {
-        outbound = copy(from_caller, to_callee, link, net) => outbound,
-        inbound = copy(from_callee, to_caller, reverse, net) => inbound,
+        outbound = copy(from_caller, to_callee, link, link, net) => outbound,
+        inbound = copy(from_callee, to_caller, reverse, link, net) => inbound,
     }
 }
 
@@ -42,10 +42,12 @@ async fn copy(
     from: OwnedReadHalf,
     to: OwnedWriteHalf,
     link: Link,
+    call: Link,
     net: &ProxyState,
 ) -> io::Result<()> {
     let (sender, receiver) = mpsc::channel(CHUNKS_IN_FLIGHT_MAX);
-    tokio::try_join!(read(from, sender, link, net), write(receiver, to, link, net)).map(|_| ())
+    tokio::try_join!(read(from, sender, link, net), write(receiver, to, link, call, net))
+        .map(|_| ())
 }
 
 async fn read(
@@ -79,11 +81,12 @@ async fn write(
     mut chunks: mpsc::Receiver<DelayedChunk>,
     mut to: OwnedWriteHalf,
     link: Link,
+    call: Link,
     net: &ProxyState,
 ) -> io::Result<()> {
     while let Some((due, bytes)) = chunks.recv().await {
         tokio::time::sleep_until(due).await;
-        net.wait_until_unblocked(link, bytes.len()).await;
+        net.wait_until_unblocked(link, call, bytes.len()).await;
         if bytes.is_empty() {
             break;
         }
