@@ -116,6 +116,9 @@ impl RunConfig {
         let length = if self.planted.is_some() { self.length } else { self.length + saved_warm_up };
         let mut plan =
             FaultPlan::generate(self.seed, length, &self.supported_faults(), self.overlap);
+        if self.tight_clocks && self.overlap == FaultOverlap::Concurrent {
+            plan.thin_out();
+        }
         for step in &mut plan.steps {
             step.at -= saved_warm_up;
             step.duration = self.planted.map_or(step.duration, |planted| planted.fault_duration);

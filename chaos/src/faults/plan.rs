@@ -95,6 +95,15 @@ impl FaultPlan {
         Self { seed, steps, overlap }
     }
 
+    /// Leaves out every third fault of the nodes and of the network, at different times. Two faults at once mostly cost the
+    /// majority, which stops all clocks, so each kind must also occur alone.
+    pub(crate) fn thin_out(&mut self) {
+        for (lane, left_out) in [(Lane::Network, 0), (Lane::Nodes, 2)] {
+            let mut places = (0..3).cycle();
+            self.steps.retain(|step| step.kind.lane() != lane || places.next() != Some(left_out));
+        }
+    }
+
     /// Returns each group's sequence of steps, with their numbers in the plan.
     pub(crate) fn sequences(&self) -> impl Iterator<Item = Vec<(u32, PlannedFault)>> {
         self.overlap.groups().iter().map(|(_, lanes)| {
