@@ -48,9 +48,8 @@ export class Node extends Program {
    * @param {import('node:child_process').SpawnOptions} [options]
    */
   constructor(args, env, options) {
-    // The load of other tests would hold battles back, or move them.
     // Most tests name a guest by the id that it was created with, also in what others see.
-    super([binary(), ...args], { env: { LOAD_CONTROL: 'false', GUEST_AUTH: 'open', ...(RUNS_IN_NODE && { NODEJS_PATHS: process.execPath }), ...env }, ...options })
+    super([binary(), ...args], { env: { GUEST_AUTH: 'open', ...(RUNS_IN_NODE && { NODEJS_PATHS: process.execPath }), ...env }, ...options })
     this.dir = args.includes('--data-dir') ? args[args.indexOf('--data-dir') + 1] : undefined
   }
 

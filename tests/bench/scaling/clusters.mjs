@@ -21,7 +21,7 @@ export async function withClusters(plans, work) {
   const [clusters, proxies] = [[], []]
   try {
     for (const { env, size = 3, roundTripMs, binary } of plans) {
-      const nodes = (await clusterNodes({ ...UNLIMITED, LOAD_CONTROL: 'true', ...env })).slice(0, size)
+      const nodes = (await clusterNodes({ ...UNLIMITED, ...env })).slice(0, size)
       clusters.push(nodes)
       for (const node of nodes) {
         node.env.PEERS = node.env.PEERS.split(',').slice(0, size).join()

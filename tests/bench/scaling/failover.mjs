@@ -30,10 +30,11 @@ async function start(nodes, places) {
 async function measure(owner, owners, moves) {
   const battles = [...owners.keys()]
   const owned = battles.filter(it => owners.get(it) === owner)
-  const left = [...owned]
-  await repeat(owned.length, MOVES_IN_FLIGHT, async () => {
+  // With an uneven load, battles would move away before the kill.
+  const left = [...battles]
+  await repeat(battles.length, MOVES_IN_FLIGHT, async () => {
     const battle = left.pop()
-    for (const _ of range(moves + (left.length % LENGTHS))) await battle.move()
+    for (const _ of range(moves + (owned.includes(battle) ? owned.indexOf(battle) : left.length) % LENGTHS)) await battle.move()
   })
   if ((await metric([owner], 'home_rooms')) !== owned.length) throw new Error('battles changed their owner before the kill')
   // All clients share one thread, so the reconnects of other battles' players would delay those that are measured.
@@ -55,8 +56,8 @@ export async function failover({ modes = ['save', 'state'], seats = [2, 8], batt
     'Mode', 'Seats', 'Battles', 'First', 'p50', 'p99', 'p99 of players on other nodes',
   ])
   for (const mode of modes) {
-    // The timers that detect a lost node keep their defaults. Only the victim's battles are played, so they would move.
-    const env = { LOAD_CONTROL: 'false', TURN_TIME_LIMIT: PATIENT.TURN_TIME_LIMIT, PACKS_DIR: pilePack(mode, loops) }
+    // The timers that detect a lost node keep their defaults.
+    const env = { TURN_TIME_LIMIT: PATIENT.TURN_TIME_LIMIT, PACKS_DIR: pilePack(mode, loops) }
     for (const count of seats) {
       const waits = await withClusters([{ env }], async ([nodes]) => {
         const owners = await start(nodes, atRandom(nodes, count, battles))

@@ -21,7 +21,7 @@ function settings(mode) {
   const dir = lettersPack()
   const rules = readFileSync(`${dir}/rules.js`, 'utf8').replace('export default {', `for (let at = 0; at < 3e6; at += 1);\nexport default { replicate: '${mode}',`)
   // No node is marked dead, so a battle moves only because its owner has exited or has given it up.
-  return { ...STEADY, NODE_GONE_AFTER_MS: '600000', PACKS_DIR: writeFiles({ 'rules.js': rules }, dir) }
+  return { ...STEADY, NODE_GONE_AFTER_MS: '600000', LOAD_CONTROL: 'false', PACKS_DIR: writeFiles({ 'rules.js': rules }, dir) }
 }
 
 /** @param {Node[]} nodes @param {Node} asked @param {string} room */
@@ -246,7 +246,7 @@ test('a spectator on a sick node is not told that the rules of a won battle have
 
 test('no turn times out while the node of its player hangs', async t => {
   const PACKS_DIR = lettersPack({ ruleSets: { quick: '[clocks]\nturn = 6\ntimeout = "lose"' } })
-  const { nodes, stop } = await startCluster({ ...STEADY, NODE_GONE_AFTER_MS: '600000', PACKS_DIR })
+  const { nodes, stop } = await startCluster({ ...STEADY, NODE_GONE_AFTER_MS: '600000', LOAD_CONTROL: 'false', PACKS_DIR })
   t.after(stop)
   const leader = await nodes[0].leader()
   const hung = nodes[leader % 3]

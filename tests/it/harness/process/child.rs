@@ -34,8 +34,10 @@ impl Process {
         // Skip the drain delays, unless a test sets them.
         let no_drain = [("DRAIN_NOTICE", "0"), ("DRAIN_PERIOD", "0")];
         command.current_dir(dir).env_clear().envs(no_drain);
-        // The load of other tests would hold battles back, or move them.
-        command.env("LOAD_CONTROL", "false");
+        // The load of other tests would hold battles back, or move them. Benchmarks keep the default.
+        if env!("CARGO_CRATE_NAME") == "it" {
+            command.env("LOAD_CONTROL", "false");
+        }
         // Most tests name a guest by the id that it was created with, also in what others see.
         command.env("GUEST_AUTH", "open");
         command.envs(options.env.iter().cloned()).envs(disk);
