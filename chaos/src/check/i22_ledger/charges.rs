@@ -1,7 +1,7 @@
 //! Part of I22: after each move, the player's clock has been charged no more than their own time, and not much less than
 //! the time for which they deliberately held a prompt.
 
-use super::overlap;
+use super::{AFTER_FAULT, overlap};
 use crate::check::Findings;
 use crate::evidence::{Evidence, seconds};
 use crate::record::Nanos;
@@ -19,8 +19,6 @@ pub(super) fn check(
     findings: &mut Findings,
 ) {
     let (mut ledger, mut thought) = (Ledger::default(), 0);
-    let matched = entries.iter().find(|(_, it)| it.event == LedgerEvent::Matched);
-    let matched_at = matched.map_or(0, |(at, _)| *at);
     // The clock that shows a move can arrive before its ack, or after it.
     let (mut since_choice, mut awaits_clock) = (None, false);
     for (at, entry) in entries {
@@ -44,12 +42,9 @@ pub(super) fn check(
             continue;
         };
         findings.count_item();
-        let faults = evidence.faults.iter().filter(|fault| fault.is_node_fault());
-        let trouble: Nanos = faults.map(|fault| overlap(fault, matched_at, *at)).sum();
-        let least = (thought / 2).saturating_sub(UNCHARGED_MAX + trouble);
         let reason = if charged > ledger.covered_in_battle() {
             format!("the ledger covers {:.2} s", seconds(ledger.covered_in_battle()))
-        } else if charged < least && !clock.is_running() {
+        } else if !clock.is_running() && charged < least_charge(evidence, entries, thought, *at) {
             format!("had thought for {:.2} s", seconds(thought))
         } else {
             continue;
@@ -58,6 +53,31 @@ pub(super) fn check(
         let what = format!("{player} was charged {charged:.2} s by move {moves}, but {reason}");
         return findings.add_violation(*at, what);
     }
+}
+
+/// Returns the least that this much thinking must have cost by `now`.
+fn least_charge(
+    evidence: &Evidence,
+    entries: &[(Nanos, LedgerEntry)],
+    thought: Nanos,
+    now: Nanos,
+) -> Nanos {
+    let first = |event| entries.iter().find(|(_, it)| it.event == event).map(|(at, _)| *at);
+    let matched_at = first(LedgerEvent::Matched).unwrap_or_default();
+    // A busy host can cause an election or the loss of a node, for a time that is not recorded.
+    let term_at = |time| {
+        let samples = evidence.samples.iter().take_while(|(at, ..)| *at <= time);
+        samples.map(|(.., status)| status.term).max()
+    };
+    if thought == 0
+        || first(LedgerEvent::Lost).is_some_and(|at| at < now)
+        || term_at(matched_at) != term_at(now + AFTER_FAULT)
+    {
+        return 0;
+    }
+    let faults = evidence.faults.iter().filter(|fault| fault.is_node_fault());
+    let trouble: Nanos = faults.map(|fault| overlap(fault, matched_at, now)).sum();
+    (thought / 2).saturating_sub(UNCHARGED_MAX + trouble)
 }
 
 /// Returns the time that a clock shows for the turns that are over, if it can be told.

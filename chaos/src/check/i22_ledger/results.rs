@@ -67,11 +67,11 @@ fn check_idle_seats(
     (opened, ended): (Nanos, Nanos),
     findings: &mut Findings,
 ) {
-    let is_trouble = |(at, entry): &(Nanos, LedgerEntry)| match entry.event {
+    let is_trouble = |(_, entry): &(Nanos, LedgerEntry)| match entry.event {
         LedgerEvent::Opened { node } => {
             evidence.faults.iter().any(|it| it.targets(node) && overlap(it, opened, ended) > 0)
         }
-        LedgerEvent::Lost => *at < ended,
+        LedgerEvent::Lost => true,
         _ => false,
     };
     let is_idle = |seat: &&Seat<'_>| {
