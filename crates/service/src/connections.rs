@@ -56,7 +56,8 @@ impl Service {
     /// Closes the session of a socket whose connection has closed.
     pub async fn disconnected(&self, socket: &Client, account: &Player) {
         self.sessions.disconnected(socket);
-        let was_isolated = !self.cluster.has_quorum();
+        let was_isolated =
+            socket.state.was_isolated.load(Ordering::Relaxed) || !self.cluster.has_quorum();
         // Wait for a newer socket of the same session, at most as long as opening its session can take.
         let _ =
             tokio::time::timeout(OPEN_TIMEOUT, self.sessions.wait_for_takeover(&socket.session))
@@ -113,8 +114,13 @@ impl Service {
         false
     }
 
-    /// Commits `OpenSession`. It is idempotent, so it is retried if the outcome is unknown.
-    async fn open_session(&self, socket: &Client, account: &Player) -> Result<(), OpenError> {
+    /// Commits `OpenSession`. It is idempotent, so it is retried if the outcome is unknown, but not for a socket that has
+    /// closed: that would take the session from its successor.
+    async fn open_session(
+        &self,
+        socket: &Arc<dyn Socket>,
+        account: &Player,
+    ) -> Result<(), OpenError> {
         let open = OpenSession {
             session: socket.session.clone(),
             socket: socket.id.clone(),
@@ -150,6 +156,9 @@ impl Service {
                     }
                     Err(ProposeError::Stopped) => return Err(OpenError::Other),
                     Err(_) => tokio::time::sleep(RETRY_DELAY).await,
+                }
+                if socket.is_closed() {
+                    return Err(OpenError::Other);
                 }
             }
         });
@@ -226,6 +235,9 @@ pub(crate) async fn watch_isolation(
         if !sockets.is_empty() {
             warn!(sockets = sockets.len(), "cannot reach a majority: disconnecting all sockets");
         }
-        sockets.iter().for_each(|(socket, _)| socket.disconnect(DisconnectReason::Isolated));
+        for (socket, _) in sockets {
+            socket.state.was_isolated.store(true, Ordering::Relaxed);
+            socket.disconnect(DisconnectReason::Isolated);
+        }
     }
 }

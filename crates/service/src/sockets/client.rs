@@ -40,6 +40,8 @@ pub struct Client {
 pub struct ClientState {
     /// Locked while a spectator's messages are sent, so that none follows a change.
     pub(crate) spectating: Mutex<Spectating>,
+    /// Whether this node has closed the socket because it could not reach a majority.
+    pub(crate) was_isolated: AtomicBool,
     /// Whether the client has asked to join the queue over this socket.
     has_queued: AtomicBool,
     /// Whether the client has asked for its current private room, as the web page does whenever it is loaded.
