@@ -37,6 +37,9 @@ function binary() {
 /** Runs a command of the server binary. Rejects if it fails. @param {...string} args */
 export const serverv2 = (...args) => run(binary(), args)
 
+/** Journeys and benchmarks keep the default. In other tests, their neighbours' load would hold battles back or move them. */
+const LOAD_CONTROL = /\/tests\/(bench\/|js\/journey)/.test(process.argv[1]) ? {} : { LOAD_CONTROL: 'false' }
+
 /** A server process. */
 export class Node extends Program {
   /** Known once it is ready. @type {string | undefined} */
@@ -49,7 +52,7 @@ export class Node extends Program {
    */
   constructor(args, env, options) {
     // Most tests name a guest by the id that it was created with, also in what others see.
-    super([binary(), ...args], { env: { GUEST_AUTH: 'open', ...(RUNS_IN_NODE && { NODEJS_PATHS: process.execPath }), ...env }, ...options })
+    super([binary(), ...args], { env: { ...LOAD_CONTROL, GUEST_AUTH: 'open', ...(RUNS_IN_NODE && { NODEJS_PATHS: process.execPath }), ...env }, ...options })
     this.dir = args.includes('--data-dir') ? args[args.indexOf('--data-dir') + 1] : undefined
   }
 

@@ -34,6 +34,7 @@ pub struct PeerDigest {
 }
 
 /// What a room needs next.
+#[derive(Debug, PartialEq)]
 pub(super) enum Due {
     Command(Command),
     /// A deadline has passed in log time (`deadlines.rs`).

@@ -146,6 +146,7 @@ export function tests() {
 
   test('6.1 the report says that the total time was used up', quick, async () => {
     const fight = await duel(steady)
+    await fight.b.moveOnce()
     const { data } = await fight.a.type('BATTLE_END')
     assert.equal(data.reason, 'total_time_timeout')
     const record = await reported(fight)

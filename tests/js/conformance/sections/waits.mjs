@@ -67,6 +67,7 @@ export function tests() {
     withPair(
       async ({ a, b }) => {
         await Promise.all([a.ok('ready'), b.ok('ready')])
+        await b.moveOnce()
         assert.equal((await a.type('BATTLE_END')).data.reason, 'total_time_timeout')
       },
       { among: quickNodes, a: { ...impatient.a, ...steady.a }, b: { ...impatient.b, ...steady.b } },

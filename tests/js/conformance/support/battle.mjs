@@ -167,6 +167,14 @@ export class Player {
     await this.submit(pick(likely))
   }
 
+  /** Chooses before one turn times out, so that an idle opponent runs out of time first. */
+  async moveOnce() {
+    for (let seen = -1; ;) {
+      seen = (await this.type('TURN_ACTION', seen)).sequenceId
+      if (await this.choose().then(() => true, () => false)) return
+    }
+  }
+
   /** Chooses whenever asked until the battle ends; `each` is called before each choice. Gives the end. */
   async play({ after = -1, each = async () => {} } = {}) {
     for (let seen = after; ;) {

@@ -10,7 +10,7 @@ use super::{COORDINATOR, HostFixture, append, create_replicated_battle, numbered
 use crate::builtin::testing::sample_setup;
 use crate::engines::Engines;
 use crate::host::restored::abort_for_absence;
-use crate::host::room::{HostedRoom, abort};
+use crate::host::room::{Due, HostedRoom, abort};
 use crate::replica::Replica;
 
 const READY: [Input; 2] = [Input::Ready(Seat::A), Input::Ready(Seat::B)];
@@ -56,5 +56,5 @@ fn battle_ends_as_soon_as_it_can_take_no_further_input() {
     assert_ne!(with_inputs(INPUTS_MAX - 1).time_until_due(LogTime(0), 0), Some(Duration::ZERO));
     let mut full = with_inputs(INPUTS_MAX);
     assert_eq!(full.time_until_due(LogTime(0), 0), Some(Duration::ZERO));
-    assert_eq!(full.due(room('r')), Some(abort(room('r'), INPUTS_MAX)));
+    assert_eq!(full.due(room('r')), Some(Due::Command(abort(room('r'), INPUTS_MAX))));
 }
