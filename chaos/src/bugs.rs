@@ -36,7 +36,7 @@ const BUGS_PER_ROTATION: usize = 3;
 struct PlantedBug {
     /// The name by which the server enables it.
     name: &'static str,
-    /// The scripted games to play instead of the built-in one.
+    /// The scripted games to play instead of the built-in one. Blitz is played with tight clocks.
     games: &'static [Game],
     faults: &'static [Kind],
     /// Duration of each fault, in milliseconds.
@@ -93,7 +93,9 @@ planted! {
     "rating-with-the-next-end" [KillAny] 1_500 ms, 12 s: "I17";
     "private-message-to-all" Rounds [SlowNode] 2_000 ms, 12 s: "I19";
     "owner-ignores-prompt" RoundsState [SlowNode] 2_000 ms, 12 s: "I21";
-    "clocks-run-without-owner" Rounds [DyingRunners, OldOwner] 5_000 ms, 24 s: "I22";
+    "stopwatch-runs-during-waits" Blitz [SlowRunners] 3_000 ms, 24 s: "I22";
+    "heartbeats-prove-health" Blitz [NoCallsOut] 8_000 ms, 14 s: "I14";
+    "lost-seat-not-held" Blitz [KillAny, PauseAny] 3_000 ms, 24 s: "I22";
     "resume-skips-a-message" Rounds [KillAny] 1_500 ms, 16 s: "I23";
     "lost-runner-fails-battle" Rounds [DyingRunners] 4_000 ms, 16 s: "I24";
 }
@@ -196,6 +198,9 @@ fn run_config(args: &BugsArgs, bug: &'static PlantedBug, seed: u64) -> RunConfig
         client_behaviour: bug.client_behaviour(),
         violates: bug.violates,
     };
+    let tight_clocks = bug.games.contains(&Game::Blitz);
+    let workload =
+        WorkloadMix { official_clients: 0, token_clients: TOKEN_CLIENTS, ..WorkloadMix::LEGACY };
     RunConfig {
         mode: NetworkMode::Proxy,
         seed,
@@ -204,14 +209,10 @@ fn run_config(args: &BugsArgs, bug: &'static PlantedBug, seed: u64) -> RunConfig
         binary: args.server.clone(),
         kinds: bug.faults.to_vec(),
         overlap: FaultOverlap::Sequential,
-        workload: WorkloadMix {
-            official_clients: 0,
-            token_clients: TOKEN_CLIENTS,
-            ..WorkloadMix::LEGACY
-        },
+        workload: if tight_clocks { WorkloadMix::BESIDE_TABLES } else { workload },
         games: bug.games.to_vec(),
         evidence: args.out.join(bug.name).join(format!("seed-{seed}")),
-        tight_clocks: false,
+        tight_clocks,
         lying_disks: false,
         scenario: None,
         planted: Some(bug_config),

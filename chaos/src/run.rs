@@ -259,7 +259,7 @@ async fn run_workload(
     let (context, stop) = WorkloadContext::new(cluster.clone(), config.seed);
     history.phase("healthy");
     let npm_client = (config.workload.official_clients > 0).then(NpmClient::start).transpose()?;
-    let actors =
+    let mut actors =
         workload::start(&context, config.workload, config.client_behaviour(), npm_client.as_ref());
     let injecting = inject_faults(config, plan, &context);
     if let Some(planted) = config.planted.filter(|it| it.is_enabled) {
@@ -275,7 +275,16 @@ async fn run_workload(
     stop.send_replace(true);
     if config.planted.is_some() {
         // A bug may keep an actor in a battle indefinitely.
-        let _ = tokio::time::timeout(PLANTED_TIMEOUT, actors.join_all()).await;
+        let finishing = async {
+            while let Some(ended) = actors.join_next().await {
+                ended.context("run a client")?;
+            }
+            Ok(())
+        };
+        tokio::time::timeout(PLANTED_TIMEOUT, finishing).await.unwrap_or(Ok(()))?;
+        // Those who are cut off now will forfeit, which their ledgers do not cover.
+        results::read(&context).await;
+        drop(actors);
         return final_checks::run_short(&context).await;
     }
     actors.join_all().await;

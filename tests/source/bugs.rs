@@ -12,7 +12,7 @@ fn every_planted_bug_patch_applies_to_the_current_sources() {
     let planted = planted.expect("run bash");
     assert!(planted.status.success(), "{}", String::from_utf8_lossy(&planted.stderr));
     let names = std::fs::read_to_string(copy.path().join("machine/src/planted.txt"));
-    assert_eq!(names.expect("the patched copy lists the bug names").lines().count(), 20);
+    assert_eq!(names.expect("the patched copy lists the bug names").lines().count(), 22);
     let manifest = read(copy.path().join("Cargo.toml"));
     assert!(
         manifest.contains("[[bin]]\nname = \"serverv2-planted\"\n"),

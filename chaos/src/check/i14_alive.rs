@@ -1,9 +1,11 @@
 //! I14: a healed cluster serves promptly, no request hangs, nothing panics, and nothing grows without bound.
 
+mod eviction;
 mod responses;
 
 use std::collections::BTreeMap;
 
+use self::eviction::check_evictions;
 use self::responses::{check_full_redis, check_responses};
 use super::Findings;
 use crate::evidence::{Evidence, Fault, seconds};
@@ -34,6 +36,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
     check_panics(evidence, &mut findings);
     check_exits(evidence, &mut findings);
     check_leaders(evidence, &mut findings);
+    check_evictions(evidence, &mut findings);
     check_slow_disks(evidence, &mut findings);
     check_responses(evidence, &mut findings);
     check_full_redis(evidence, &mut findings);

@@ -63,7 +63,6 @@ pub(super) async fn run_short(context: &WorkloadContext) -> Result<(), HarnessEr
     let (context, _stop) = WorkloadContext::new(context.cluster.clone(), context.seed ^ 0xF1AA1E);
     converge(&context, "converged").await;
     read_back(&context, "final-reads").await?;
-    results::read(&context).await;
     context.history.phase("end");
     Ok(())
 }
