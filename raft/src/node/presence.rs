@@ -24,6 +24,8 @@ const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// Least time for which a `Serving` may be late. A busy node commits later than it answers heartbeats.
 const SERVING_TIMEOUT_MIN: Duration = Duration::from_secs(3);
+/// Further time that nodes get if half of them are late, as under overload.
+const OVERLOAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time that a new process has for its first `Serving`, because it is live before it serves.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -37,8 +39,7 @@ struct Expected {
 }
 
 impl Servings {
-    /// Returns the processes that have duties and have not shown that they serve. Under overload all may be late, so it
-    /// returns none unless a majority is on time.
+    /// Returns the processes that have duties and have not shown that they serve.
     fn late(&mut self, leader: &RaftNode, timeout: Duration) -> Vec<(NodeId, Incarnation)> {
         let Some(state) = leader.shared_state.try_read() else { return Vec::new() };
         let (machine, now) = (&state.machine, Instant::now());
@@ -55,9 +56,20 @@ impl Servings {
             };
             self.0.insert(key, Expected { served_at: node.served_at, by });
         }
-        let late: Vec<_> =
-            self.0.iter().filter(|(_, it)| it.by < now).map(|(key, _)| *key).collect();
-        if 2 * late.len() < self.0.len() { late } else { Vec::new() }
+        self.overdue(leader.id(), now)
+    }
+
+    /// Marking nodes dead under overload would add to the others' load. So unless a majority is on time, only a leader
+    /// that is on time itself does that, and later.
+    fn overdue(&self, leader: NodeId, now: Instant) -> Vec<(NodeId, Incarnation)> {
+        let late_by = |time: Duration| -> Vec<_> {
+            self.0.iter().filter(|(_, it)| it.by + time < now).map(|(key, _)| *key).collect()
+        };
+        match late_by(Duration::ZERO) {
+            late if 2 * late.len() < self.0.len() => late,
+            late if late.iter().any(|(node, _)| *node == leader) => Vec::new(),
+            _ => late_by(OVERLOAD_TIMEOUT),
+        }
     }
 }
 
@@ -74,7 +86,7 @@ pub(crate) async fn monitor_liveness(node: Weak<RaftNode>, config: NodeConfig) {
         if slept.elapsed() > PAUSE_THRESHOLD {
             // This process was paused, so it could not have received any acknowledgements.
             last_seen.clear();
-            servings.0.clear();
+            servings.0.values_mut().for_each(|it| it.by += slept.elapsed());
         }
         let Some(node) = node.upgrade() else { return };
         let Some(acked) = ack_ages(&node) else {
@@ -154,6 +166,30 @@ pub(crate) async fn rejoin_when_marked_dead(node: Weak<RaftNode>, config: NodeCo
         tracing::warn!(incarnation = incarnation.0, "this process was marked dead; rejoining");
         if let Err(error) = node.submit_with_retry(config.node_up().into()).await {
             tracing::error!(node = %NodeId(config.node.0), %error, "failed to rejoin the cluster");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn late_majority_is_marked_dead_only_later_and_by_a_leader_on_time() {
+        let now = Instant::now() + Duration::from_secs(60);
+        for (late_s, expected) in [
+            ([0, 1, 0], &[2][..]),
+            ([1, 0, 0], &[1]),
+            ([0, 9, 9], &[]),
+            ([0, 11, 9], &[2]),
+            ([11, 11, 0], &[]),
+        ] {
+            let entry = |(node, late_s)| {
+                let by = now - Duration::from_secs(late_s);
+                ((NodeId(node), Incarnation(1)), Expected { served_at: LogTime(0), by })
+            };
+            let overdue = Servings((1..).zip(late_s).map(entry).collect()).overdue(NodeId(1), now);
+            assert_eq!(Vec::from_iter(overdue.iter().map(|(node, _)| node.0)), expected);
         }
     }
 }

@@ -75,6 +75,8 @@ impl Clocks {
     }
 
     /// Returns the seats whose deadline is the battle's next. Their stopwatches differ by jitter, so log time decides.
+    ///
+    /// One whose turn an opponent has closed is left out. Its stopwatch stands, and may have time left for the next.
     fn due_seats(&self) -> Vec<Seat> {
         let deadline = |seat: Seat| {
             let held_ms = self.seats[seat].holiday_until.ms_since(self.settled);
@@ -82,7 +84,11 @@ impl Clocks {
             Some(self.left_ms(seat)?.saturating_add_unsigned(held_ms))
         };
         let first = self.seats.seats().filter_map(deadline).min();
-        self.seats.seats().filter(|it| first.is_some() && deadline(*it) == first).collect()
+        let is_decided = |clock: SeatClock| {
+            clock.phase == TimerPhase::Running || clock.confirmed_ms == clock.used_ms()
+        };
+        let is_due = |it: &Seat| deadline(*it) == first && is_decided(self.seats[*it]);
+        self.seats.seats().filter(|it| first.is_some() && is_due(it)).collect()
     }
 
     /// Returns each seat's charge.

@@ -97,7 +97,9 @@ impl Stopwatch {
     }
 
     /// Returns the reading for a choice that arrives now, after this input.
-    pub(crate) fn read(self, after: u32, now: u64) -> Reading {
+    pub(crate) fn read(mut self, after: u32, now: u64) -> Reading {
+        // Another of the player's requests may be waiting.
+        self.end_wait(false, now);
         Reading::Choice { used_ms: self.used_ms(now), allowance_ms: self.allowance_ms, after }
     }
 

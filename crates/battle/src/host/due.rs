@@ -72,7 +72,7 @@ impl Worker {
                             if let Some(abort) =
                                 abort_for_absence(&cluster, &room.replica, now) =>
                         {
-                            due.push(abort)
+                            due.push(abort);
                         }
                         Some(Due::Deadline) => deadlines.push(id),
                         Some(Due::Command(command)) => {

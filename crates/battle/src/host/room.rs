@@ -35,6 +35,7 @@ pub struct PeerDigest {
 
 /// What a room needs next.
 #[derive(Debug, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "it is matched at once")]
 pub(super) enum Due {
     Command(Command),
     /// A deadline has passed in log time (`deadlines.rs`).

@@ -1,6 +1,7 @@
 //! This node as the witness of players' time. It keeps a [`Stopwatch`] for each seat of its replicas.
 //!
-//! The stopwatches run on a monotonic clock that skips the time in which this process was paused, starved or stopping.
+//! The stopwatches run on a monotonic clock that skips the time in which this process was paused, starved, stopping or
+//! without a majority.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -42,9 +43,10 @@ impl WatchedRoom {
 
 struct State {
     rooms: HashMap<RoomId, WatchedRoom>,
-    /// The clock at its last tick, and the time of that tick. `None` once the node is stopping.
+    /// The clock at its last tick, and the time of that tick. `None` while it stands.
     elapsed: Duration,
     ticked: Option<Instant>,
+    is_stopping: bool,
 }
 
 impl State {
@@ -56,9 +58,10 @@ impl State {
         u64::try_from(self.elapsed_at(Instant::now()).as_millis()).unwrap_or(u64::MAX)
     }
 
-    fn tick(&mut self) {
+    fn tick(&mut self, is_serving: bool) {
         let now = Instant::now();
-        (self.elapsed, self.ticked) = (self.elapsed_at(now), self.ticked.map(|_| now));
+        self.elapsed = self.elapsed_at(now);
+        self.ticked = (is_serving && !self.is_stopping).then_some(now);
     }
 
     fn stopwatch(&mut self, (room, seat): (RoomId, Seat)) -> Option<&mut Stopwatch> {
@@ -95,15 +98,17 @@ impl Wait {
 impl Drop for Wait {
     fn drop(&mut self) {
         let mut state = self.witness.state.lock();
-        let now = state.now();
-        state.stopwatch(self.seat).into_iter().for_each(|it| it.end_wait(self.is_free, now));
+        // No player can stop the clock.
+        let (now, is_free) = (state.now(), self.is_free || state.ticked.is_none());
+        state.stopwatch(self.seat).into_iter().for_each(|it| it.end_wait(is_free, now));
     }
 }
 
 impl Witness {
     pub(super) fn start(cluster: &Cluster) -> Arc<Self> {
         let (rooms, ticked) = (HashMap::new(), Some(Instant::now()));
-        let state = Mutex::new(State { rooms, elapsed: Duration::ZERO, ticked });
+        let state =
+            Mutex::new(State { rooms, elapsed: Duration::ZERO, ticked, is_stopping: false });
         let witness = Arc::new(Self { cluster: cluster.clone(), state, has_rooms: Arc::default() });
         tokio::spawn(run_clock(Arc::downgrade(&witness), witness.has_rooms.clone()));
         witness
@@ -112,8 +117,8 @@ impl Witness {
     /// Stops the stopwatches for good, because this node is about to disconnect its players.
     pub fn stop(&self) {
         let mut state = self.state.lock();
-        state.tick();
-        state.ticked = None;
+        state.is_stopping = true;
+        state.tick(false);
     }
 
     /// Notes that this node serves a battle from this log time on, unless it does already.
@@ -122,8 +127,12 @@ impl Witness {
         self.has_rooms.notify_one();
     }
 
+    /// Forgets a battle. A stopping node keeps it, for the lag of the players whom it has disconnected.
     pub(super) fn remove(&self, room: RoomId) {
-        self.state.lock().rooms.remove(&room);
+        let mut state = self.state.lock();
+        if !state.is_stopping {
+            state.rooms.remove(&room);
+        }
     }
 
     /// Notes that the players have been sent a replica's current state.
@@ -224,8 +233,9 @@ impl Witness {
 async fn run_clock(witness: Weak<Witness>, has_rooms: Arc<Notify>) {
     while let Some(witness) = witness.upgrade() {
         let is_idle = {
+            let has_quorum = witness.cluster.has_quorum();
             let mut state = witness.state.lock();
-            state.tick();
+            state.tick(has_quorum);
             state.rooms.is_empty()
         };
         drop(witness);
