@@ -84,7 +84,7 @@ pub(super) async fn run(
     flags: &ArgMatches,
 ) -> Result<(), ControlError> {
     if verb == "list" {
-        print_reply(flags, &all(target, flags).await?, |it| format_bans(it));
+        print_reply(flags, &all(target, flags).await?, format_bans);
         return Ok(());
     }
     let argument = flags.get_one::<String>(SUBJECT).cloned();

@@ -56,7 +56,7 @@ impl Service {
         }
         match self.revoke(claims.token, claims.remaining_ms).await {
             Ok(()) => {
-                tracing::info!(player.id = %claims.player, "token was revoked by another service")
+                tracing::info!(player.id = %claims.player, "token was revoked by another service");
             }
             Err(error) => {
                 log_limited!(warn, error; %error, "failed to commit a token revocation made by another service");

@@ -97,7 +97,7 @@ impl Service {
                 || self.cluster.read(|_, it| is_protected(it, player)).value => {}
             // Each recovery has left a secret id and tokens on some device.
             Some(it) => {
-                self.change_access(player, AccessChange::KeepOnly(it.hash(), token)).await?
+                self.change_access(player, AccessChange::KeepOnly(it.hash(), token)).await?;
             }
             None if self.recovery_issues_secret_id(player) => {
                 return Err(AccountError::RecoverFirst);
