@@ -1,4 +1,4 @@
-//! A partitioned node returns errors, closes its sockets, and recovers when the partition heals.
+//! A partitioned node returns errors, keeps its sockets open, and recovers when the partition heals.
 
 use std::time::Duration;
 
@@ -17,12 +17,12 @@ const ACK_TIMEOUT: Duration = Duration::from_secs(7);
 const REST_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[tokio::test]
-async fn partitioned_follower_rejects_closes_sockets_and_recovers() {
+async fn partitioned_follower_rejects_keeps_sockets_and_recovers() {
     assert_partition_behaviour(false).await;
 }
 
 #[tokio::test]
-async fn partitioned_leader_rejects_closes_sockets_and_recovers() {
+async fn partitioned_leader_rejects_keeps_sockets_and_recovers() {
     assert_partition_behaviour(true).await;
 }
 
@@ -33,10 +33,10 @@ async fn assert_partition_behaviour(is_leader: bool) {
     let leader = cluster.leader(0).await;
     let isolated = if is_leader { leader } else { (leader + 1) % 3 };
     let [second, third] = [(isolated + 1) % 3, (isolated + 2) % 3];
-    let mut battle = TestBattle::started_on(&cluster.nodes[isolated], &cluster.nodes[second]).await;
-    let mut queued = TestPlayer::new(&cluster.nodes[isolated], 2).await;
+    let battle = TestBattle::started_on(&cluster.nodes[isolated], &cluster.nodes[second]).await;
+    let queued = TestPlayer::new(&cluster.nodes[isolated], 2).await;
     queued.join().await;
-    let mut joining = TestPlayer::new(&cluster.nodes[isolated], 3).await;
+    let joining = TestPlayer::new(&cluster.nodes[isolated], 3).await;
     joining.client.settle().await;
     let choice = battle.a.available_of("use-skill").await;
 
@@ -50,29 +50,28 @@ async fn assert_partition_behaviour(is_leader: bool) {
         rejection(&queued.client, "cancelMatchmaking", &[]),
         assert_rest_responds(&cluster.nodes[isolated], &queued.id),
     );
-    // On a busy host, the socket may close just before its answer.
-    for (refused, code, details) in [
-        (join_refused, "VALIDATION_ERROR", "Failed to add to matchmaking queue"),
-        (choice_refused, "BATTLE_ACTION_ERROR", "BATTLE_OWNER_TEMP_UNAVAILABLE"),
-        (cancel_refused, "CANCEL_FAILED", "CLUSTER_UNAVAILABLE"),
-    ] {
-        refused.iter().for_each(|it| assert_eq!([&it["code"], &it["details"]], [code, details]));
-    }
+    let texts = |code: &str, details: &str| (code.to_owned(), details.to_owned());
+    assert_eq!(join_refused, texts("VALIDATION_ERROR", "Failed to add to matchmaking queue"));
+    assert_eq!(
+        choice_refused,
+        texts("BATTLE_ACTION_ERROR", "BATTLE_OWNER_TEMP_UNAVAILABLE"),
+        "{}",
+        battle.a.client.transcript()
+    );
+    assert_eq!(cancel_refused, texts("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"));
 
-    // The majority keeps serving, and the partitioned node's clients are sent on, although they have no tokens.
+    // The majority keeps serving, and the partitioned node's clients stay connected.
     guest(&cluster.nodes[second]).await;
     guest(&cluster.nodes[third]).await;
     battle.b.attack().await;
     for client in [&joining.client, &battle.a.client, &queued.client] {
-        client.closed_within(Duration::from_secs(30)).await;
+        client.settle().await;
     }
 
     links.heal();
-    for player in [&mut joining, &mut battle.a, &mut queued] {
-        player.reconnect(&cluster.nodes[third]).await;
-    }
     retry_until_success(&joining.client, "joinMatchmaking", &join).await;
     retry_until_success(&battle.a.client, "submitPlayerSelection", &submit).await;
+    battle.a.message("TURN_END").await;
     battle.b.message("TURN_END").await;
     // The earlier cancellation had an unknown outcome, so repeat it.
     retry_until_success(&queued.client, "cancelMatchmaking", &[]).await;
@@ -119,9 +118,12 @@ async fn assert_rest_responds(node: &Server, known: &str) {
     assert_eq!([200; 3], [0, 1, 2].map(|index| served[index].status.as_u16()), "{served:?}");
 }
 
-async fn rejection(client: &Client, event: &str, args: &[Value]) -> Option<Value> {
-    let answer = timeout(ACK_TIMEOUT, client.request_or_close(event, args)).await;
-    answer.unwrap_or_else(|_| panic!("no answer to {event} in time"))
+async fn rejection(client: &Client, name: &str, args: &[Value]) -> (String, String) {
+    let id = client.emit_for_ack(name, args).await;
+    let response = client.ack_within(ACK_TIMEOUT, id, name).await;
+    assert_eq!(response["status"], "ERROR", "{name}: {response}");
+    let text = |key: &str| response[key].as_str().unwrap_or_default().to_owned();
+    (text("code"), text("details"))
 }
 
 /// Retries a request until it succeeds, as clients do after a retryable error.

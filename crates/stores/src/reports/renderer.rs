@@ -19,7 +19,7 @@ use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::Recordings;
 use serverv2_machine::{
     Blob, MissingReason, NodeId, PendingReport, Rendered, ReportDetails, ReportId, ReportMessages,
-    ReportRow, ReportsView, RoomId,
+    ReportRow, ReportsView, ResultsView, RoomId,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::runtime::Handle;
@@ -199,7 +199,11 @@ impl Renderer {
             let defers = battle
                 .as_ref()
                 .is_some_and(|(setup, _)| self.recordings.defers(machine, records, &setup.pack));
-            Some((battle, defers, pending, row, view.details(ReportId::for_room(room))))
+            let mut details = view.details(ReportId::for_room(room));
+            // Only a scripted battle's report has its rule set, but the built-in game's clocks depend on it too.
+            let of_result = || ResultsView::new(records).get(room)?.rule_set;
+            details.rule_set = details.rule_set.or_else(of_result);
+            Some((battle, defers, pending, row, details))
         });
         let Some((battle, defers, pending, row, details)) = found.value else { return Ok(()) };
         let recorded = self.recordings.take(room, pending.digest);
