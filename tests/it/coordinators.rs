@@ -50,13 +50,12 @@ async fn paused_coordinator_does_not_stall_turns() {
     let mut battle = pair_on(&cluster).await;
     battle.ready().await;
     cluster.nodes[0].pause();
-    // The paused node's player is unreachable, so their turn times out.
-    let turn = battle.b.message("TURN_END").await;
+    // The paused node's player is unreachable, so their clock waits for them.
     battle.a.reconnect(&cluster.nodes[2]).await;
     let state = battle.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
-    assert!(state["sequenceId"].as_i64() >= Some(turn.sequence), "{state}");
-    let next = battle.b.message_after(turn.sequence, "TURN_END").await;
-    battle.a.message_after(turn.sequence, "TURN_END").await;
+    let seen = state["sequenceId"].as_i64().expect("the battle has begun");
+    let next = battle.b.message_after(seen, "TURN_END").await;
+    battle.a.message_after(seen, "TURN_END").await;
     // It is A's new node if A reconnected before the paused node was marked dead, and otherwise B's.
     eventually(
         "another node coordinates the battle",

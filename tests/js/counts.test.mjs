@@ -138,7 +138,10 @@ test('a burst of choices shares entries, syncs and peer messages', async t => {
 })
 
 test('a learner gets few heartbeats, however often the nodes confirm the leader', async t => {
-  const learner = await addLearner(cluster.nodes)
+  // The other tests' battles would add entries.
+  const { nodes, stop } = await startCluster(PATIENT)
+  t.after(stop)
+  const learner = await addLearner(nodes)
   const responses = () => until('a response', async () => Number(/^serverv2_peer_messages_sent_total\{.*kind="response".* (\d+)$/m.exec(await learner.metrics())?.[1]))
   // Heartbeats are at least 100 ms apart. The leader's timer and the four nodes' reads would cause 35 per second.
   const perSecondMax = 18

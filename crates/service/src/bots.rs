@@ -233,6 +233,7 @@ impl Bot {
                                 socket,
                                 grace_ms,
                                 was_isolated: Added::default(),
+                                lag_ms: Added::default(),
                             },
                         )
                         .await

@@ -3,24 +3,25 @@
 //! A revocation cannot be missed: a connecting socket checks for revocations after it is added to the session table,
 //! and applying a revocation scans that table. At least one of the two sees the other.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_machine::limits::NODE_LOSS_GRACE_MIN_MS;
 use serverv2_machine::{Added, CloseSession, OpenSession, Player, Rejection};
-use serverv2_raft::{Cluster, ProposeError, log_limited, next_poll};
+use serverv2_raft::{ProposeError, QUORUM_SILENCE_MAX, log_limited, next_poll};
 use tokio::sync::watch;
 use tracing::{debug, warn};
 
 use crate::Service;
 use crate::access::{self, TokenRejection};
-use crate::sessions::LocalSessions;
 use crate::sockets::{Client, DisconnectReason, Socket};
 
-/// Time without contact with a majority after which a node disconnects all sockets and refuses new ones. It cannot
-/// serve their players, and may have missed revocations.
-const ISOLATION_TIMEOUT: Duration = Duration::from_secs(5);
+/// Number of successive checks without a majority after which a node disconnects sockets, 5 s after its last contact.
+/// Counting them spares the sockets of a process that was only paused.
+const ISOLATED_CHECKS: u32 = 8;
+/// Time beyond `NODE_GONE_AFTER_MS` after which an isolated node assumes that the others have marked it dead.
+const GONE_MARGIN: Duration = Duration::from_secs(2);
 /// Interval between isolation checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long `OpenSession` is retried before the socket is disconnected.
@@ -58,13 +59,15 @@ impl Service {
         self.sessions.disconnected(socket);
         let was_isolated =
             socket.state.was_isolated.load(Ordering::Relaxed) || !self.cluster.has_quorum();
+        let lag_ms =
+            self.sessions.room(&socket.session).map_or(0, |it| self.host.witness().lag_ms(it));
         // Wait for a newer socket of the same session, at most as long as opening its session can take.
         let _ =
             tokio::time::timeout(OPEN_TIMEOUT, self.sessions.wait_for_takeover(&socket.session))
                 .await;
         if !self.is_stopping() {
             self.hand_over_session(socket, account).await;
-            self.close_session(socket, was_isolated).await;
+            self.close_session(socket, was_isolated, lag_ms).await;
         }
     }
 
@@ -97,7 +100,14 @@ impl Service {
 
     /// Returns whether this node refuses new connections, so that their clients try another.
     pub fn refuses_connections(&self) -> bool {
-        self.is_stopping() || is_isolated(&self.cluster)
+        self.is_stopping() || self.is_cut_off()
+    }
+
+    fn is_cut_off(&self) -> bool {
+        let gone_after = self.settings.node_gone_after;
+        self.cluster
+            .staleness()
+            .is_some_and(|age| age > gone_after.max(QUORUM_SILENCE_MAX) + GONE_MARGIN)
     }
 
     /// Rechecks the token of a socket that is now in the session table. If the check fails, disconnects the socket and
@@ -185,18 +195,19 @@ impl Service {
                 return;
             }
             // That socket's own `CloseSession` may have been committed before it was reopened.
-            self.close_session(&next, false).await;
+            self.close_session(&next, false, 0).await;
         }
     }
 
     /// Commits `CloseSession`, retrying as needed. Otherwise the session would stay open for the life of this process.
-    async fn close_session(&self, socket: &Client, was_isolated: bool) {
+    async fn close_session(&self, socket: &Client, was_isolated: bool, lag_ms: u32) {
         let has_witnesses = self.cluster.read(|machine, _| machine.has_witnesses()).value;
         let command = CloseSession {
             session: socket.session.clone(),
             socket: socket.id.clone(),
             grace_ms: self.grace_ms().max(if was_isolated { NODE_LOSS_GRACE_MIN_MS } else { 0 }),
             was_isolated: Added(was_isolated && has_witnesses),
+            lag_ms: Added(if has_witnesses { lag_ms } else { 0 }),
         };
         loop {
             match self.cluster.propose(command.clone(), None).await {
@@ -215,27 +226,25 @@ impl Service {
     }
 }
 
-fn is_isolated(cluster: &Cluster) -> bool {
-    cluster.staleness().is_some_and(|age| age > ISOLATION_TIMEOUT)
-}
-
-/// Disconnects all sockets once this node has been isolated for too long. Runs until the dispatcher
-/// stops and drops the sender of `delivered`.
-pub(crate) async fn watch_isolation(
-    cluster: Cluster,
-    sessions: Arc<LocalSessions>,
-    delivered: watch::Receiver<u64>,
-) {
+/// Disconnects the sockets of a node that has been isolated for too long: first those with a token, because it may have
+/// missed revocations, and all once the cluster goes on without it. Runs until the dispatcher stops.
+pub(crate) async fn watch_isolation(service: Weak<Service>, delivered: watch::Receiver<u64>) {
+    let mut checks = 0_u32;
     while delivered.has_changed().is_ok() {
         next_poll(CHECK_INTERVAL).await;
-        if !is_isolated(&cluster) {
+        let Some(service) = service.upgrade() else { return };
+        let is_isolated = service.cluster.staleness().is_some_and(|age| age > QUORUM_SILENCE_MAX);
+        checks = if is_isolated { checks.saturating_add(1) } else { 0 };
+        if checks <= ISOLATED_CHECKS {
             continue;
         }
-        let sockets = sessions.all();
+        let is_cut_off = service.is_cut_off();
+        let all = service.sessions.all().into_iter().map(|(socket, _)| socket);
+        let sockets: Vec<_> = all.filter(|it| is_cut_off || it.token.is_some()).collect();
         if !sockets.is_empty() {
-            warn!(sockets = sockets.len(), "cannot reach a majority: disconnecting all sockets");
+            warn!(sockets = sockets.len(), "cannot reach a majority: disconnecting sockets");
         }
-        for (socket, _) in sockets {
+        for socket in sockets {
             socket.state.was_isolated.store(true, Ordering::Relaxed);
             socket.disconnect(DisconnectReason::Isolated);
         }

@@ -136,7 +136,7 @@ impl Service {
         let (sessions, weak) = (|| service.sessions.clone(), || Arc::downgrade(&service));
         tokio::spawn(Dispatcher::new(service.clone(), mirror_changes, delivered_sender).run(feed));
         tokio::spawn(timekeeper::run_ticks(cluster.clone(), delivered.clone()));
-        tokio::spawn(connections::watch_isolation(cluster.clone(), sessions(), delivered.clone()));
+        tokio::spawn(connections::watch_isolation(weak(), delivered.clone()));
         if let Some(blacklist) = blacklist {
             tokio::spawn(revoked::watch(
                 cluster.clone(),

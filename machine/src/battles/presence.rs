@@ -31,7 +31,7 @@ use crate::codec::Added;
 use crate::due::Due;
 use crate::effect::Effect;
 use crate::ids::{RoomId, SessionId, SessionKey, SocketId};
-use crate::levels::{LOST_SOCKET_LEVEL, PRESENCE_LEVEL, TABLES_LEVEL};
+use crate::levels::{DEFAULTS_LEVEL, LOST_SOCKET_LEVEL, PRESENCE_LEVEL, TABLES_LEVEL};
 use crate::limits::{GRACE_MAX_MS, NODE_LOSS_GRACE_MIN_MS, TABLE_ABSENCE_MS};
 use crate::seats::{Seat, Seats};
 use crate::sessions::Session;
@@ -66,13 +66,21 @@ pub(crate) struct LostSeat {
     siblings: BTreeSet<SessionId>,
     /// The last socket of the lost session.
     socket: Added<Option<SocketId>, LOST_SOCKET_LEVEL>,
+    /// Whether it was authenticated, so that its player can return while the accounts cannot be read.
+    pub(crate) has_proof: Added<bool, DEFAULTS_LEVEL>,
 }
 
 impl Presence {
     /// Returns the presence of a seat that no client has had. In a correspondence battle, no session reclaims it by itself.
     pub(crate) fn vacant(deadline: LogTime) -> Self {
         let (siblings, socket) = (BTreeSet::new(), Added(None));
-        Self::LostSeat(LostSeat { deadline, address: "".into(), siblings, socket })
+        Self::LostSeat(LostSeat {
+            deadline,
+            address: "".into(),
+            siblings,
+            socket,
+            has_proof: Added(false),
+        })
     }
 }
 
@@ -151,7 +159,14 @@ impl Machine {
         };
         let deadline = ctx.now.plus_ms(grace_ms);
         let socket = Added((self.level >= LOST_SOCKET_LEVEL).then(|| closed.socket.clone()));
-        let lost = LostSeat { deadline, address: Arc::clone(&closed.address), siblings, socket };
+        let has_proof = Added::at_level(self.level, closed.authenticated);
+        let lost = LostSeat {
+            deadline,
+            address: Arc::clone(&closed.address),
+            siblings,
+            socket,
+            has_proof,
+        };
         room.seat_mut(seat).presence = Presence::LostSeat(lost);
         let others = room.other_sessions(seat);
         self.due.add(deadline, Due::Grace(id, seat));

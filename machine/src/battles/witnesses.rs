@@ -19,7 +19,7 @@ use crate::commands::CommandHandler;
 use crate::due::Due;
 use crate::ids::{NodeId, PlayerId, RoomId, SessionKey};
 use crate::levels::DEFAULTS_LEVEL;
-use crate::limits::{EXCUSES_MAX, HOLD_MS, OUTAGE_MAX_MS, SERVING_INTERVAL_MS};
+use crate::limits::{EXCUSES_MAX, HOLD_MS, OUTAGE_MAX_MS};
 use crate::rejection::Rejection;
 use crate::seats::Seat;
 use crate::state::{ApplyContext, Machine};
@@ -76,12 +76,12 @@ pub(crate) enum WitnessLoss {
     Failed,
     /// The session has opened on another node. The player may have had a reason, or may want to gain time.
     Replaced,
-    /// The node has seen the player disconnect.
-    Left,
+    /// The node has seen the player disconnect, while their stopwatch lagged by this many milliseconds.
+    Left(u32),
 }
 
 /// Shows that the proposing node can commit, and serves its players. A node that [has duties](Machine::has_duties)
-/// proposes it every [`SERVING_INTERVAL_MS`], or is marked dead.
+/// proposes it every [second](crate::limits::SERVING_INTERVAL_MS), or is marked dead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Serving {
     /// The longest time by which one of its stopwatches lags behind log time, in milliseconds.
@@ -107,8 +107,9 @@ impl fmt::Display for Serving {
     }
 }
 
-/// Holds the clocks and grace periods of the absent players in the proposing node's live battles, because it could not
-/// admit them now. A battle that has waited for [`OUTAGE_MAX_MS`] is aborted.
+/// Holds the clocks and grace periods of the absent players in the proposing node's live battles, because it cannot read
+/// the accounts. Those with a token or a secret id can return anyway. A battle in which nobody has chosen for
+/// [`OUTAGE_MAX_MS`] of such a hold is aborted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldAbsentSeats {
     /// The time for which that may have been so already, in milliseconds.
@@ -125,13 +126,15 @@ impl CommandHandler for HoldAbsentSeats {
         for (id, seat) in seats {
             let Some(room) = machine.rooms.edit(id).filter(|it| it.is_live()) else { continue };
             let hold = room.hold(seat, ctx.now);
+            let last_choice = room.inputs.iter().rfind(|it| matches!(it.input, Input::Select(..)));
+            let chosen_at = last_choice.map_or(room.setup.at, |it| it.at);
             if let Presence::LostSeat(lost) = &mut room.seat_mut(seat).presence {
                 machine.due.cancel(lost.deadline, Due::Grace(id, seat));
                 lost.deadline = lost.deadline.max(ctx.now.plus_ms(HOLD_MS.into()));
                 machine.due.add(lost.deadline, Due::Grace(id, seat));
             }
             match hold {
-                Some((since, _)) if ctx.now.ms_since(since) >= OUTAGE_MAX_MS => {
+                Some((since, _)) if ctx.now.ms_since(since.max(chosen_at)) >= OUTAGE_MAX_MS => {
                     machine.finish(ctx, id, None);
                 }
                 Some((_, until)) if until.ms_since(ctx.now) > u64::from(HOLD_MS / 2) => {}
@@ -198,12 +201,13 @@ impl Machine {
 
     fn absent_seats(&self, node: NodeId) -> impl Iterator<Item = (RoomId, Seat)> {
         self.coordinated_rooms(node).flat_map(|(id, room)| {
-            let seats = room.seats.entries().filter(|(_, it)| it.lost().is_some());
+            let seats =
+                room.seats.entries().filter(|(_, it)| it.lost().is_some_and(|it| !*it.has_proof));
             seats.map(move |(seat, _)| (id, seat))
         })
     }
 
-    /// Returns a player for whom one of the live battles that a node coordinates waits.
+    /// Returns a player for whom one of the live battles that a node coordinates waits, and who needs their account.
     pub fn absent_player(&self, node: NodeId) -> Option<PlayerId> {
         let players = self.absent_seats(node);
         let mut players =
@@ -232,14 +236,12 @@ impl Machine {
             self.nodes.get(node).map(|it| *it.served).unwrap_or_default();
         let silent_ms = ctx.now.ms_since(at.max(began));
         let back_ms = match loss {
-            WitnessLoss::Left => u64::from(behind_ms),
+            WitnessLoss::Left(lag_ms) => u64::from(lag_ms),
             _ => u64::from(behind_ms) + silent_ms,
         };
         let is_held = loss == WitnessLoss::Failed && self.sessions.get(key).is_none();
         let is_provoked = loss != WitnessLoss::Failed && self.nodes.is_active(node);
-        // A node without duties has sent nothing, and has been a witness only since its last interval.
-        let is_stale = loss == WitnessLoss::Left && silent_ms > 2 * SERVING_INTERVAL_MS;
-        if is_held || back_ms >= LAG_MIN_MS && !is_stale {
+        if is_held || back_ms >= LAG_MIN_MS {
             let back_ms = u32::try_from(back_ms).unwrap_or(u32::MAX);
             self.excuse(ctx, (id, seat), back_ms, if is_held { HOLD_MS } else { 0 }, is_provoked);
         }

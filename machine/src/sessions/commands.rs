@@ -131,6 +131,8 @@ pub struct CloseSession {
     pub grace_ms: u64,
     /// Whether the node could not commit when the socket closed. That counts as the loss of the node.
     pub was_isolated: Added<bool, DEFAULTS_LEVEL>,
+    /// The time by which the stopwatch of the session's seat lagged behind log time, in milliseconds.
+    pub lag_ms: Added<u32, DEFAULTS_LEVEL>,
 }
 
 impl CommandHandler for CloseSession {
@@ -139,34 +141,35 @@ impl CommandHandler for CloseSession {
     const LEVEL: u32 = 1;
 
     fn required_level(&self) -> u32 {
-        self.was_isolated.layout().max(Self::LEVEL)
+        self.was_isolated.layout().max(self.lag_ms.layout()).max(Self::LEVEL)
     }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let cause =
-            if *self.was_isolated { CloseCause::NodeLost } else { CloseCause::Disconnected };
+        let (cause, loss) = match *self.was_isolated {
+            true => (CloseCause::NodeLost, WitnessLoss::Failed),
+            false => (CloseCause::Disconnected, WitnessLoss::Left(*self.lag_ms)),
+        };
         machine.sessions.older.remove(&self.session, &self.socket);
         if machine.sessions.by_socket(&self.session, &self.socket).is_none()
-            || machine.promote_older_socket(ctx, &self.session, witness_loss(cause))
+            || machine.promote_older_socket(ctx, &self.session, loss)
         {
             return Ok(Done);
         }
         let siblings = machine.sessions.siblings(&self.session);
         close_session(machine, ctx, (&self.session, siblings), cause, self.grace_ms);
+        if cause != CloseCause::NodeLost {
+            machine.settle_witness(ctx, (&self.session, ctx.request.node), loss);
+        }
         Ok(Done)
     }
 }
 
 impl fmt::Display for CloseSession {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { session, socket, grace_ms, was_isolated } = self;
+        let Self { session, socket, grace_ms, was_isolated, .. } = self;
         let isolated = if **was_isolated { " isolated" } else { "" };
         write!(f, "close-session {session} socket={socket} grace={grace_ms}ms{isolated}")
     }
-}
-
-fn witness_loss(cause: CloseCause) -> WitnessLoss {
-    if cause == CloseCause::NodeLost { WitnessLoss::Failed } else { WitnessLoss::Left }
 }
 
 /// Ends a player's sessions by force. The game treats this as if the player had disconnected.
@@ -285,7 +288,7 @@ pub(crate) fn close_session(
         // The battle may have ended after the node was lost.
         machine.keep_ended_room(room, ctx.now.plus_ms(grace_ms));
         machine.pause_for(ctx, key, grace_ms);
+        machine.settle_witness(ctx, (key, closed.node), WitnessLoss::Failed);
     }
-    machine.settle_witness(ctx, (key, closed.node), witness_loss(cause));
     Some(closed.socket)
 }

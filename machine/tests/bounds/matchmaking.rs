@@ -154,7 +154,13 @@ fn disconnected_sessions_count_towards_private_room_limit() {
     let keys = world.connect(PRIVATE_ROOMS_PER_PLAYER_MAX);
     keys.iter().for_each(|key| drop(world.ok(open_private_room(key))));
     let (session, socket) = (keys[0].clone(), "k".parse().unwrap());
-    world.ok(CloseSession { session, socket, grace_ms: 0, was_isolated: Added::default() });
+    world.ok(CloseSession {
+        session,
+        socket,
+        grace_ms: 0,
+        was_isolated: Added::default(),
+        lag_ms: Added::default(),
+    });
     let next = SessionKey { session: "next".parse().unwrap(), ..keys[0].clone() };
     world.ok(open(&next));
     world.assert_rejected(open_private_room(&next), &TOO_MANY);

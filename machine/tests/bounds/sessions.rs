@@ -45,6 +45,7 @@ fn session_over_limit_is_rejected_until_one_closes() {
         socket,
         grace_ms: 0,
         was_isolated: Added::default(),
+        lag_ms: Added::default(),
     });
     world.ok(open(&newcomer));
 }

@@ -61,6 +61,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
                 socket: socket(),
                 grace_ms: 60_000,
                 was_isolated: Added::default(),
+                lag_ms: Added::default(),
             }
             .into(),
         ),

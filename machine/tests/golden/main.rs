@@ -328,6 +328,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
         socket: "bob-1".parse().unwrap(),
         grace_ms: 60_000,
         was_isolated: Added::default(),
+        lag_ms: Added::default(),
     };
     apply(1, None, close.into());
     let input = AppendInput {

@@ -107,6 +107,7 @@ pub(crate) fn state_with_matchmaking() -> (Machine, MemoryRecords) {
         socket: "bob".parse().unwrap(),
         grace_ms: 60_000,
         was_isolated: Added::default(),
+        lag_ms: Added::default(),
     };
     world.apply(close);
 

@@ -77,6 +77,7 @@ pub(crate) fn state_with_absent_spectator() -> (Machine, MemoryRecords) {
             socket: "cat".parse().unwrap(),
             grace_ms: 0,
             was_isolated: Added::default(),
+            lag_ms: Added::default(),
         }
         .into(),
     ];

@@ -19,7 +19,11 @@ fn commands(room: RoomId) -> [(&'static str, Command); 5] {
             "tick-battle",
             TickBattle { room, after: 0, reading: Added(Some(Reading::Exhausted)) }.into(),
         ),
-        ("close-session", CloseSession { session, socket, grace_ms: 60_000, was_isolated }.into()),
+        (
+            "close-session",
+            CloseSession { session, socket, grace_ms: 60_000, was_isolated, lag_ms: Added(700) }
+                .into(),
+        ),
         ("hold-absent-seats", HoldAbsentSeats { since_ms: 3_000 }.into()),
     ]
 }

@@ -187,8 +187,9 @@ impl World {
             }
             "close" => {
                 let grace_ms = args.take_key("grace").map_or(Ok(0), number)?;
+                let lag_ms = Added(args.take_key("lag").map_or(Ok(0), number)?);
                 let was_isolated = Added(args.next_pos() == Some("isolated"));
-                CloseSession { session, socket, grace_ms, was_isolated }.into()
+                CloseSession { session, socket, grace_ms, was_isolated, lag_ms }.into()
             }
             "join" => {
                 let team = match args.take_key("team-length") {

@@ -143,6 +143,7 @@ impl World {
             socket: "k".parse().unwrap(),
             grace_ms: GRACE_MS,
             was_isolated: Added::default(),
+            lag_ms: Added::default(),
         });
     }
 

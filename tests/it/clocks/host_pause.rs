@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use super::{timer, turn_left};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Server, TestBattle, eventually};
+use crate::harness::{Http, Server, TestBattle, eventually};
 
 /// Length of the pause, which exceeds the turn limit and the grace period.
 const PAUSE_DURATION: Duration = Duration::from_secs(8);
@@ -51,13 +51,18 @@ async fn paused_cluster_costs_no_time_and_marks_no_node_dead() {
 async fn time_without_a_majority_costs_players_no_time() {
     let cluster = TestCluster::start_with(|_, options| short_limits(options)).await;
     let leader = cluster.leader(0).await;
-    let battle = TestBattle::started_on(&cluster.nodes[leader], &cluster.nodes[leader]).await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[leader], &cluster.nodes[leader]).await;
     let before = turn_left(&timer(&battle.a).await);
     let others = || (0..3).filter(|index| *index != leader).map(|index| &cluster.nodes[index]);
     others().for_each(Server::pause);
     sleep(PAUSE_DURATION).await;
+    // These players have no token, and are sent on all the same.
+    battle.a.client.closed_within(Duration::from_secs(30)).await;
     others().for_each(Server::unpause);
-    let after = || async { turn_left(&timer(&battle.a).await) };
-    let after = eventually("a response", after, |_| true).await;
-    assert!((-0.1..SLACK).contains(&(before - after)), "from {before} to {after}");
+    let node = &cluster.nodes[leader];
+    let ready = || async { Http::get(node, "/ready").send().await.status };
+    eventually("a majority", ready, |status| *status == 200).await;
+    battle.a.reconnect(node).await;
+    let after = turn_left(&timer(&battle.a).await);
+    assert!(before - after < SLACK, "from {before} to {after}");
 }

@@ -87,7 +87,8 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     battle.a.client.ok("startAnimation", &[animation]).await;
     let since = Instant::now();
     // Startup and requests can take any time on a busy host.
-    let allowed_loss = || -0.1..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
+    // The time since a node last showed that it serves is given back.
+    let allowed_loss = || -SLACK..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
     let before_outage = timer(&battle.b).await;
     // Player A of the first battle is disconnected when the cluster stops.
     let node = &cluster.nodes[0];

@@ -49,8 +49,6 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
         short_log(options)
             // No node is marked dead, so the sockets stay open.
             .env("NODE_GONE_AFTER_MS", "600000")
-            // Turns time out for the partitioned players, so the battle continues without ending too soon.
-            .env("TURN_TIME_LIMIT", "2")
     });
     let (cluster, links) = start.await;
     let leader = cluster.leader(0).await;
@@ -64,6 +62,7 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     waiting.join().await;
     battle.ready().await;
     local_battle.ready().await;
+    battle.a.attack().await;
 
     links.isolate(lagging);
     let last_index = raft_index(&cluster.nodes[leader], "written").await;
@@ -71,9 +70,9 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     partner.join().await;
     let room = partner.matched().await;
     let before = last_sequence(&battle.b);
+    battle.b.attack().await;
+    let missed_sequence = battle.b.message_after(before, "TURN_END").await.sequence;
     purge_beyond([&cluster.nodes[second], &cluster.nodes[third]], last_index).await;
-    let first = battle.b.message_after(before, "TURN_END").await;
-    let missed_sequence = battle.b.message_after(first.sequence, "TURN_END").await.sequence;
     assert!(
         last_sequence(&battle.a) < missed_sequence,
         "the partitioned player has not received the turn"
@@ -87,11 +86,9 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     cluster.nodes[lagging].wait_for_log(INSTALLED_MESSAGE).await;
     assert_eq!(waiting.matched().await, room);
     // That node's battles continue with turns that start after the snapshot was installed.
-    for player in [&battle.a, &local_battle.a, &local_battle.b] {
-        let now = last_sequence(player).max(missed_sequence);
-        let turn = player.message_after(now, "TURN_ACTION").await;
-        player.message_after(turn.sequence, "TURN_END").await;
-    }
+    battle.a.wait_for_prompt(missed_sequence).await;
+    battle.attack_once(missed_sequence).await;
+    local_battle.attack_once(-1).await;
     // Both players receive the same messages to the end, with no sequence number missing.
     for (battle, loser) in [(&battle, &battle.a), (&local_battle, &local_battle.b)] {
         loser.submit(&loser.surrender()).await;

@@ -1,14 +1,16 @@
 // Players who run out of time together, and players whom no node can admit. Chaos checks the clocks under faults.
 
 import assert from 'node:assert/strict'
+import { cpSync, readFileSync } from 'node:fs'
 import { afterEach, test } from 'node:test'
 
-import { battle, SECRETS, start } from '../backend.mjs'
-import { closeAll } from '../player.mjs'
+import { backend, battle, SECRETS, start } from '../backend.mjs'
+import { begin, closeAll, twoPlayers } from '../player.mjs'
+import { temporary } from '../programs.mjs'
 import { startServer, writeFiles } from '../server.mjs'
 import { startPostgres } from '../services.mjs'
 import { eventually, until } from '../wait.mjs'
-import { lettersPack, meet, Writer, writers } from './letters.mjs'
+import { lettersPack, meet, rest, Writer } from './letters.mjs'
 
 afterEach(closeAll)
 
@@ -45,13 +47,32 @@ test('players who run out of time together share a place, and nobody wins if non
   ])
 })
 
-test('an absent player keeps their seat and their time while the database is down', async t => {
+test("the report of a built-in battle is replayed with its rule set's clocks", async t => {
+  const dir = temporary()
+  cpSync(new URL('../../../crates/battle/src/arcadia/packs/starter', import.meta.url), dir, { recursive: true })
+  const PACKS_DIR = writeFiles({
+    'pack.json': readFileSync(`${dir}/pack.json`, 'utf8').replace('"starter"', '"own"'),
+    'rulesets/strict.toml': 'id = "strict"\n[clocks]\nturn = 3\ntimeout = "lose"\n',
+  }, dir)
+  const { node, stop } = await startServer({ ...SECRETS, PACKS_DIR })
+  t.after(stop)
+  const pair = await twoPlayers([node.url])
+  for (const it of pair) it.team = { playerSchema: it.team, ruleSetId: 'strict' }
+  const [ann] = await begin(pair)
+  await ann.play(1)
+  assert.equal((await ann.hears('BATTLE_END')).data.reason, 'total_time_timeout')
+  await until('the messages', async () => JSON.stringify(await backend(node, `/battles/${ann.room}/report`)).includes('BATTLE_END'))
+})
+
+test('an absent guest without a token keeps their seat and their time while the database is down', async t => {
   const database = await startPostgres()
   t.after(() => database.server.stop())
   const PACKS_DIR = lettersPack({ ruleSets: { short: '[clocks]\nturn = 60\ngrace = 5' } })
   const { node, stop } = await startServer({ ...database.env, PACKS_DIR })
   t.after(stop)
-  const [ann, bob] = await writers(node, node)
+  const query = { playerId: (await rest(node, '/auth/create-guest', { json: {} })).data.playerId, sessionId: 'ann', extended: 'true' }
+  const connect = () => Writer.create(node.url, { query, reconnection: false })
+  const [ann, bob] = [await connect(), await Writer.at(node)]
   await meet([ann, bob], 'short')
   await database.server.stop()
   ann.close()
@@ -62,7 +83,7 @@ test('an absent player keeps their seat and their time while the database is dow
   await until('the end of the grace period', () => Date.now() > left + 5500)
   assert.equal((await clock()).remainingTurnTime, remainingTurnTime)
   database.server.launch()
-  const back = await eventually('a login', () => Writer.create(node.url, { query: ann.query, auth: ann.socket.auth, reconnection: false }))
+  const back = await eventually('a login', connect)
   await until('a running clock', async () => (await clock()).state === 'running')
   await back.choose('hello')
   await bob.sees('hello')

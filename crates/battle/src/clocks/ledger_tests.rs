@@ -171,3 +171,20 @@ fn seat_whose_turn_was_closed_keeps_the_time_that_only_the_log_has_used_up() {
     table.prompt(0);
     assert_eq!(table.stopwatch.left_ms(table.now), Some(500));
 }
+
+#[test]
+fn neither_a_timeout_nor_a_choice_on_another_node_renews_the_allowance() {
+    let mut table = Table::new(10);
+    table.prompt(0);
+    table.refuse(8_050);
+    table.now += 9_950;
+    table.clocks.apply_reading(Reading::Exhausted, None, LogTime(table.now));
+    table.prompt(0);
+    table.refuse(8_050);
+    let elsewhere = Reading::Choice { used_ms: u64::MAX, allowance_ms: 0, after: 0 };
+    table.clocks.apply_reading(elsewhere, Some(A), LogTime(table.now));
+    table.prompt(0);
+    table.refuse(8_050);
+    table.choose(0);
+    assert_eq!(table.charged_ms(A), 10_000 + 8_050 + 4_050);
+}

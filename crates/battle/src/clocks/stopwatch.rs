@@ -21,6 +21,8 @@ pub(crate) struct Stopwatch {
     waits: u32,
     waited_ms: u64,
     allowance_ms: u32,
+    /// `used_ms` and `allowance_ms` when the last wait began.
+    before_wait: (u64, u32),
     /// Whether the player has asked for their choices in this turn.
     has_asked: bool,
 }
@@ -35,6 +37,7 @@ impl Stopwatch {
             waits: 0,
             waited_ms: 0,
             allowance_ms: charge.allowance_ms,
+            before_wait: (0, charge.allowance_ms),
             has_asked: false,
         }
     }
@@ -56,11 +59,16 @@ impl Stopwatch {
         if has_changed || charge.runs_from != Some(charge.at) {
             (self.used_ms, self.waited_ms) = (self.used_ms.min(charge.used_ms), 0);
         }
-        // The wait of a choice that was taken is no part of the allowance, even if it ended before this call.
-        self.allowance_ms = match charge.confirmed_ms == self.charge.confirmed_ms {
-            true => self.allowance_ms.max(charge.allowance_ms),
-            false => charge.allowance_ms,
-        };
+        if charge.confirmed_ms != self.charge.confirmed_ms {
+            // The wait of a choice that was taken is no part of the allowance, even if it ended before this call.
+            let (used_ms, allowance_ms) = self.before_wait;
+            if charge.confirmed_ms <= used_ms {
+                self.allowance_ms = allowance_ms;
+            }
+            // A lag does not outlast a reading, which may be another node's.
+            self.used_ms = self.used_ms.max(charge.confirmed_ms);
+        }
+        self.allowance_ms = self.allowance_ms.max(charge.allowance_ms);
         self.has_asked &= !has_changed;
         self.since = now + charge.runs_from.map_or(0, |it| it.ms_since(charge.at));
         self.charge = charge;
@@ -70,6 +78,7 @@ impl Stopwatch {
     pub(crate) fn begin_wait(&mut self, now: u64) {
         self.advance(now);
         self.waits += 1;
+        self.before_wait = (self.used_ms, self.allowance_ms);
     }
 
     /// Returns whether this is the turn's first query for the choices. Some clients cannot play without it.

@@ -203,29 +203,32 @@ impl Witness {
         Some(Duration::from_millis(room.seats.iter().filter_map(left_ms).max().unwrap_or(0)))
     }
 
-    /// Returns the longest time by which one of this node's players lags behind the log, in milliseconds. That includes
-    /// the wait of inputs that have not reached their replica.
-    pub fn behind_ms(&self) -> u32 {
-        let (log_time, me) = (self.cluster.log_time(), self.cluster.node());
-        let lags: Vec<(RoomId, u32, Vec<u64>)> = {
+    /// Returns the time by which a player lags behind the log, in milliseconds. That includes the wait of inputs that have not
+    /// reached their replica.
+    pub fn lag_ms(&self, (id, seat): (RoomId, Seat)) -> u32 {
+        let log_time = self.cluster.log_time();
+        let own = {
             let state = self.state.lock();
-            let (rooms, now) =
-                (state.rooms.iter().filter(|it| !it.1.is_correspondence), state.now());
-            let lags =
-                |it: &WatchedRoom| it.seats.iter().map(|it| it.lag_ms(log_time, now)).collect();
-            rooms.map(|(id, room)| (*id, room.last, lags(room))).collect()
+            let room = state.rooms.get(&id).filter(|it| !it.is_correspondence);
+            let lag_ms = |it: &Stopwatch| it.lag_ms(log_time, state.now());
+            room.map(|room| (room.last, room.seats.get(seat.index()).map_or(0, lag_ms)))
         };
-        let behind = self.cluster.read(|machine, _| {
-            let of_room = |(id, last, lags): &(RoomId, u32, Vec<u64>)| {
-                let room = machine.room(*id).filter(|it| it.is_live())?;
-                let unsent_ms =
-                    room.inputs.get(*last as usize).map_or(0, |it| log_time.ms_since(it.at));
-                let own = room.seats.seats().filter(|it| machine.witness(*id, *it) == Some(me));
-                own.map(|it| unsent_ms + lags.get(it.index()).copied().unwrap_or(0)).max()
-            };
-            lags.iter().filter_map(of_room).max()
+        let Some((last, lag_ms)) = own else { return 0 };
+        let unsent = self.cluster.read(|it, _| Some(it.room(id)?.inputs.get(last as usize)?.at));
+        u32::try_from(lag_ms + unsent.value.map_or(0, |at| log_time.ms_since(at)))
+            .unwrap_or(u32::MAX)
+    }
+
+    /// Returns the longest lag of one of this node's players, in milliseconds.
+    pub fn behind_ms(&self) -> u32 {
+        let rooms: Vec<RoomId> = self.state.lock().rooms.keys().copied().collect();
+        let seats = self.cluster.read(|machine, _| {
+            let live = rooms.iter().filter_map(|id| machine.room(*id).filter(|it| it.is_live()));
+            let all = live.flat_map(|room| room.seats.seats().map(move |seat| (room.id, seat)));
+            all.filter(|(id, seat)| machine.witness(*id, *seat) == Some(self.cluster.node()))
+                .collect::<Vec<_>>()
         });
-        u32::try_from(behind.value.unwrap_or(0)).unwrap_or(u32::MAX)
+        seats.value.into_iter().map(|seat| self.lag_ms(seat)).max().unwrap_or(0)
     }
 }
 

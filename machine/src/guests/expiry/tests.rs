@@ -104,7 +104,13 @@ fn join(name: &str) -> JoinQueue {
 
 fn close(name: &str) -> CloseSession {
     let OpenSession { session, socket, .. } = open(name);
-    CloseSession { session, socket, grace_ms: 60_000, was_isolated: crate::Added::default() }
+    CloseSession {
+        session,
+        socket,
+        grace_ms: 60_000,
+        was_isolated: crate::Added::default(),
+        lag_ms: crate::Added::default(),
+    }
 }
 
 #[test]

@@ -83,6 +83,7 @@ async fn session_burst_is_sent_with_next_command_or_after_delay() {
                 socket: "k".parse().unwrap(),
                 grace_ms: 0,
                 was_isolated: Added::default(),
+                lag_ms: Added::default(),
             }
             .into(),
         )
