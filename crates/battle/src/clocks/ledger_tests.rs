@@ -160,9 +160,9 @@ fn deadline_waits_for_the_stopwatch_and_charges_exactly_the_limit() {
 fn seat_whose_turn_was_closed_keeps_the_time_that_only_the_log_has_used_up() {
     let mut table = Table::new(0);
     table.prompt(700);
+    table.clocks.chosen(Seat::B, false);
     table.now = 1_000_200;
     table.settle().chosen(A, false);
-    table.clocks.remove(Seat::B);
     table.deliver();
     assert_eq!((table.clocks.loser(), table.stopwatch.left_ms(table.now)), (Some(A), None));
     table.clocks.apply_reading(Reading::Exhausted, None, LogTime(table.now));
