@@ -35,8 +35,8 @@ fn same_seed_gives_same_run_despite_crashes_and_partitions() {
 
 #[test]
 fn standard_seeds_accept_every_command() {
-    // No node leaves a simulated cluster, and none is restored from a backup. The steps need a replayed level.
-    let exceptions = ["ForgetNode", "AdvanceRestore", "ConfirmStep", "AppendStep"];
+    // No node leaves a simulated cluster, and none is restored from a backup. The others need a replayed level.
+    let exceptions = ["ForgetNode", "AdvanceRestore", "ConfirmStep", "AppendStep", "PauseClocks"];
     let output = simulate(&["--seeds", "26"]);
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{text}");
