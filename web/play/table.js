@@ -113,8 +113,10 @@ export function update(next) {
 function drawLatest() {
   const [before, next] = [status, latest]
   status = next
+  // Another player's move can change the choices, and must not wipe what this one is typing.
+  const isStillAsked = next.prompt !== undefined && !before.isSending && !battle.pending
   if (before.isSending && !next.isSending) settle()
-  if (before.prompt !== undefined && before.prompt !== next.prompt) endPrompt()
+  if (before.prompt !== undefined && before.prompt !== next.prompt && !isStillAsked) endPrompt()
   // The client adds the number of the last message.
   const view = /** @type {Json} */ (
     isObject(/** @type {Json} */ (next.view)) ? { .../** @type {object} */ (next.view), sequenceId: undefined } : next.view
