@@ -2,23 +2,27 @@
 //! delivery. A connection has no gaps or duplicates, and all recipients see the same winner.
 //!
 //! There are two exceptions: a reconnected player first receives the latest `SKILL_USE_END` messages again, and a
-//! `ready` that arrives after the end is answered with `BATTLE_END` again.
+//! `ready` that arrives after the end is answered with `BATTLE_END` again. A connection reconnects in this sense whenever
+//! it gets the battle's state, as it does again after an abandoned connection has briefly taken its session.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Findings;
 use super::reported::check_against_reports;
 use crate::evidence::{Evidence, ReceivedEvent};
-use crate::record::{Call, Nanos, ServerEvent};
+use crate::record::{Call, ServerEvent};
 
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
     let has_scripted_rules = !evidence.header.games.is_empty();
     let mut messages: BTreeMap<(&str, &str, i64), (&str, &ReceivedEvent)> = BTreeMap::new();
     let mut last: BTreeMap<(&str, &str), i64> = BTreeMap::new();
-    let resume_times = resume_times(evidence);
+    let resent = resent_messages(evidence);
     let mut ready_counts = ready_counts(evidence);
-    for event in &evidence.events {
+    for (index, event) in evidence.events.iter().enumerate() {
+        if let ServerEvent::Resumed { room } = &event.event {
+            last.remove(&(event.socket.as_str(), room.as_str()));
+        }
         let ServerEvent::Battle { room, sequence, digest, kind, .. } = &event.event else {
             continue;
         };
@@ -36,9 +40,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
                 findings.add_violation(event.at, what);
             }
         }
-        // A reconnected player first receives the latest `SKILL_USE_END` messages, which they may have missed.
-        let is_resent = || resume_times.get(event.socket.as_str()).is_some_and(|at| event.at < *at);
-        if kind == "SKILL_USE_END" && is_resent() {
+        if resent.contains(&index) {
             continue;
         }
         let before = last.insert((&event.socket, room), *sequence);
@@ -72,14 +74,20 @@ fn ready_counts(evidence: &Evidence) -> BTreeMap<&str, usize> {
     counts
 }
 
-/// Returns the time at which each reconnected connection first received its battle's state.
-fn resume_times(evidence: &Evidence) -> BTreeMap<&str, Nanos> {
-    let mut first = BTreeMap::new();
-    for event in evidence.events.iter().filter(|it| matches!(it.event, ServerEvent::Resumed { .. }))
-    {
-        first.entry(event.socket.as_str()).or_insert(event.at);
+/// Returns the indexes of the `SKILL_USE_END` messages that directly precede a battle's state on their connection.
+fn resent_messages(evidence: &Evidence) -> BTreeSet<usize> {
+    let (mut resuming, mut resent) = (BTreeSet::new(), BTreeSet::new());
+    for (index, ReceivedEvent { event, socket, .. }) in evidence.events.iter().enumerate().rev() {
+        match event {
+            ServerEvent::Resumed { .. } => resuming.insert(socket),
+            ServerEvent::Battle { kind, .. } if kind == "SKILL_USE_END" => {
+                resuming.contains(socket) && resent.insert(index)
+            }
+            ServerEvent::Battle { .. } => resuming.remove(socket),
+            _ => false,
+        };
     }
-    first
+    resent
 }
 
 #[cfg(test)]
@@ -117,16 +125,15 @@ mod tests {
 
     #[test]
     fn reconnected_player_may_receive_skill_end_messages_again() {
+        let resumed = json!({"ev": "heard", "t": 1, "actor": 1, "node": 0, "player": "p", "session": "s",
+                             "socket": "x", "what": "resumed", "room": "r"});
         let count_violations = |kind: &str| {
-            let mut lines = [message("x", 4, "a"), message("x", 7, "b"), message("x", 9, "c")];
-            lines[0]["kind"] = json!(kind);
-            lines[1]["kind"] = json!(kind);
-            lines[2]["t"] = json!(3);
-            let resumed_event = json!({"ev": "heard", "t": 2, "actor": 1, "node": 0, "player": "p", "session": "s",
-                              "socket": "x", "what": "resumed", "room": "r"});
-            violations_of(examine, &[&lines[..], &[resumed_event]].concat()).len()
+            let mut missed = [message("x", 4, "a"), message("x", 7, "b")];
+            missed.iter_mut().for_each(|it| it["kind"] = json!(kind));
+            let resume = |next| [&missed[..], &[resumed.clone(), message("x", next, "c")]].concat();
+            violations_of(examine, &[resume(9), resume(12)].concat()).len()
         };
         assert_eq!(count_violations("SKILL_USE_END"), 0);
-        assert_eq!(count_violations("DAMAGE"), 2);
+        assert_eq!(count_violations("DAMAGE"), 3);
     }
 }
