@@ -72,6 +72,11 @@ impl BattleVersion {
         self.0 >= DEFAULTS_LEVEL
     }
 
+    /// Whether the order in which simultaneous timeouts are played cannot decide a battle.
+    pub fn ties_timeouts(self) -> bool {
+        self.0 >= DEFAULTS_LEVEL
+    }
+
     /// Whether a battle without clocks fails whenever a player cannot move because of a limit.
     pub fn fails_at_limit_without_clocks(self) -> bool {
         self.0 >= DEFAULTS_LEVEL

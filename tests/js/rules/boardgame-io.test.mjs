@@ -39,7 +39,7 @@ before(async () => {
   const lots = `[settings.setupData]\nlots = [${LOTS}]`
   const quick = '[clocks]\nturn = 1\n'
   ;[auction, trail] = await Promise.all([
-    serve('auction', { ...ruleSet('slow', `[clocks]\nturn = 600\n${lots}`), ...ruleSet('quick', `${quick}${lots}`) }),
+    serve('auction', { ...ruleSet('slow', `[clocks]\nturn = 600\n${lots}`), ...ruleSet('quick', `[clocks]\nturn = 5\n${lots}`) }),
     serve('trail', { ...ruleSet('slow', '[clocks]\nturn = 600'), ...ruleSet('quick', quick) }),
   ])
 })
@@ -146,6 +146,7 @@ test('a player can neither name the winner nor leave the battle without a player
 
 test('a timeout plays an enumerated move, and without any the awaited player loses', async () => {
   const [[racer], bidders] = await Promise.all([pair(trail.url, 'quick'), pair(auction.url, 'quick')])
+  await send(bidders[1], 'moves.bid', { coins: 1 })
   await until('a move', () => racer.status.view.G.names[0] === 'Ann Lee')
   assert.equal((await until('the result', () => bidders[0].status.result)).reason, 'timeout')
 })

@@ -34,6 +34,7 @@ mod places;
 mod prepare;
 mod results;
 mod steps;
+mod ties;
 mod timeouts;
 mod views;
 

@@ -5,7 +5,7 @@ use serde_json::value::to_raw_value;
 use serverv2_machine::{EndReason, EndSides, Outcome, PerSeat, Seat, Sides};
 use serverv2_rules::{BattleResult, RulesCommand};
 
-use super::places::Ranking;
+use super::ties::Verdict;
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
 use crate::engine::{ActualEnd, CallContext, Sink, reason_on_wire};
 use crate::rulesets::RuleSet;
@@ -99,13 +99,15 @@ impl ScriptedBattle {
         actor: Option<(Seat, bool)>,
         end: Option<&mut BattleResult>,
     ) {
-        if let Some((seat, true)) = actor {
-            self.ending.timeouts.0[seat] = true;
-        }
+        let late = actor.filter(|(_, by_timeout)| *by_timeout).map(|(seat, _)| seat);
+        late.into_iter().for_each(|seat| self.ending.timeouts.0[seat] = true);
+        self.note_tie(late);
         let Some(end) = end else { return };
+        let verdict = late.map_or(Verdict::Stands, |seat| self.judge_tie(seat, end));
         let is_optional = matches!(command, RulesCommand::Choose { .. }) && actor.is_none();
         if self.is_unplayed(|seat| is_optional || self.ending.timeouts.0[seat])
             || (end.undecided && !self.version.can_end_undecided())
+            || matches!(verdict, Verdict::Aborted)
         {
             return self.stop(Lifecycle::Aborted);
         }
@@ -119,14 +121,18 @@ impl ScriptedBattle {
         }
         self.status = Lifecycle::Ended;
         self.clocks.stop();
+        self.end_reason = Some(end.reason.clone());
+        if let Verdict::Replaced(outcome) = verdict {
+            self.outcome = Some(outcome);
+            return;
+        }
         self.note_sides(end);
-        let standings = Ranking::declared(&self.players, end)
-            .standings(&self.departures.leavers, &self.departures.tied);
+        let standings =
+            self.ranking(end).standings(&self.departures.leavers, &self.departures.tied);
         self.outcome = Some(match end.undecided {
             true => Outcome::new(self.players.count(), None, EndReason::Undecided),
             false => Outcome::with_standings(&standings, parse_end_reason(&end.reason)),
         });
-        self.end_reason = Some(end.reason.clone());
     }
 
     /// Takes a player out of the battle, for a reason outside the rules. The pair holds the outcome's reason and the actual

@@ -9,6 +9,7 @@ use serverv2_machine::{EndReason, Outcome, Seat};
 use serverv2_rules::{ABSENT_STEPS_MAX, RulesCommand};
 
 use super::places::Ranking;
+use super::ties::Ties;
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{CallContext, Sink};
 
@@ -20,6 +21,8 @@ pub(super) struct Departures {
     /// Those of them who share their place with the one before.
     #[serde(default)]
     pub(super) tied: Vec<Seat>,
+    #[serde(default, skip_serializing_if = "Ties::is_empty")]
+    pub(super) ties: Ties,
     /// Those whom the rules have eliminated.
     pub(super) out: Vec<Seat>,
     /// The reason of the last one who has left.
