@@ -241,6 +241,26 @@ async fn same_clients_can_start_a_new_battle_immediately(server: Server) {
     assert!(last_closed < last_match, "a late roomClosed would close the client's next battle");
 }
 
+#[tokio::test]
+async fn repeated_surrender_does_not_lose_the_next_battle() {
+    let server = Server::start().await;
+    let TestBattle { a, room, b: _b } = TestBattle::started(&server).await;
+    let next = TestPlayer::new(&server, 2).await;
+    a.join().await;
+    next.join().await;
+    a.submit(&a.surrender()).await;
+    // As if the second click had been on its way while the waiting ticket was matched.
+    assert_eq!(
+        a.client.rejected("submitPlayerSelection", &[a.surrender()]).await.1,
+        "INVALID_SELECTION"
+    );
+    assert_ne!(next.matched().await, room);
+    assert_eq!(next.state().await["status"], "Unstarted");
+    a.client.ok("ready", &[]).await;
+    a.submit(&a.surrender()).await;
+    next.client.event("roomClosed").await;
+}
+
 async fn bystanders_and_other_sessions_get_no_battle_events(server: Server) {
     let bystander = TestPlayer::new(&server, 2).await;
     let battle = TestBattle::started(&server).await;

@@ -79,6 +79,16 @@ test('a surrender right after the match does not wait for an opponent who is not
   assert.deepEqual([withoutRecord(end), ann.fighting], [ABORTED, false])
 })
 
+test('a double click on surrender spares the battle for which a ticket was waiting', async () => {
+  const [[ann], cy] = [await fighting(), await Client.create(server.url)]
+  await ann.queue()
+  await cy.queue()
+  const asked = cy.next('choose')
+  ann.on('matchSuccess', () => ann.surrender())
+  await Promise.all([ann.surrender(), asked])
+  assert.deepEqual([cy.fighting, cy.status.result], [true, undefined])
+})
+
 test('a battle that ends before the client has fetched its state still has an end', async () => {
   const ann = await Client.create(server.url)
   const surrender = await idleOpponent()
@@ -188,4 +198,18 @@ test('after a restore, a client returns to the battle of the backup', async t =>
   await asked
   assert.deepEqual([ann.battle.id, ann.battles.length], [id, 3])
   await Promise.all([ann.next('end'), bob.surrender()])
+})
+
+test('a client that returns to its next battle first gets an end for the last', async () => {
+  const [[ann, bob], cy] = [await fighting(), await Client.create(server.url)]
+  await ann.queue()
+  const noticed = bob.next('opponentDisconnected')
+  ann.goOffline()
+  await noticed
+  await Promise.all([bob.next('end'), bob.surrender()])
+  await cy.queue()
+  const next = Promise.all([ann.next('end'), cy.next('choose')])
+  ann.goOnline()
+  await next
+  assert.equal(ann.battle.id, cy.battle.id)
 })

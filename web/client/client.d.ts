@@ -122,7 +122,10 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {OptionalChoiceOf<Rules>} choice
      */
     chooseOptional(choice: OptionalChoiceOf<Rules>): Promise<boolean>;
-    /** Surrenders the battle, which goes on if enough players remain. One that is still waiting for a player to be ready ends without a winner. */
+    /**
+     * Surrenders the battle, which goes on if enough players remain. One that is still waiting for a player to be ready ends without a winner.
+     * A second call within a second is the same click, so it spares a battle that has begun meanwhile without being asked for.
+     */
     surrender(): Promise<void>;
     /**
      * Fetches all players' clocks, in the order of their seats. The list is empty for spectators and outside a battle.

@@ -23,6 +23,8 @@ export { clocksOf } from './status.js'
 export { isForm } from './util.js'
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
+const DOUBLE_CLICK_MS = 1_000
+
 /** @typedef {import('./api.js').Battle} Battle */
 /** @typedef {import('./api.js').Clock} Clock */
 /** @typedef {import('./api.js').End} End */
@@ -53,6 +55,8 @@ export class BattleClient {
   /** The player's correspondence battles. @type {Correspondence<Rules>} */
   correspondence
   #session
+  /** The last battle that the player has given up, and when. @type {{ id: string, at: number } | undefined} */
+  #surrendered
   #store = new StatusStore()
   /** @type {Map<string, Set<(...args: any[]) => void>>} */
   #listeners = new Map()
@@ -176,6 +180,7 @@ export class BattleClient {
    * @param {Joining<Rules>} given The team and options. Omit the team if the rules have no teams.
    */
   async join(...given) {
+    if (!this.fighting) this.#surrendered = undefined
     const [session, request] = [this.#session, { ...wrapped(given[0]), ...given[1], id: this.playerId }]
     // This rejects. A request that is refused must not be sent after the next `connect`.
     if (session.state.closed) await session.connection.ready.promise
@@ -237,8 +242,14 @@ export class BattleClient {
     }
   }
 
-  /** Surrenders the battle, which goes on if enough players remain. One that is still waiting for a player to be ready ends without a winner. */
+  /**
+   * Surrenders the battle, which goes on if enough players remain. One that is still waiting for a player to be ready ends without a winner.
+   * A second call within a second is the same click, so it spares a battle that has begun meanwhile without being asked for.
+   */
   async surrender() {
+    const [last, id, at] = [this.#surrendered, this.battle?.id, performance.now()]
+    if (last && last.id !== id && at - last.at < DOUBLE_CLICK_MS && !this.status.isCorrespondence) return
+    if (id) this.#surrendered = { id, at }
     this.#session.dispatch({ type: 'surrendering' })
     if (this.fighting) await this.#session.surrender()
   }
@@ -320,6 +331,7 @@ export class BattleClient {
    * @param {Seating<Rules>} given The team, as for `join`. Omit it if the rules have no teams.
    */
   async setReady(...given) {
+    this.#surrendered = undefined
     const team = bareTeam(given[0])
     await this.#session.ask('togglePrivateRoomReady', { team, ready: true })
     const isIgnored = this.room?.status === 'waiting' && this.room.players.some(it => it.playerId === this.playerId && !it.isReady)
@@ -332,6 +344,7 @@ export class BattleClient {
    * @param {Seating<Rules>} given The team, as for `setReady`.
    */
   async setHostReady(...given) {
+    this.#surrendered = undefined
     await this.#session.ask('togglePrivateRoomReady', { team: bareTeam(given[0]), ready: true, asHost: true })
   }
 
@@ -345,6 +358,7 @@ export class BattleClient {
    * @param {Seating<Rules> | []} given The host's team. Omit it if the rules have no teams, or if the host is a spectator.
    */
   async startBattle(...given) {
+    this.#surrendered = undefined
     await this.#session.ask('startPrivateRoomBattle', { hostTeam: bareTeam(given[0]) })
   }
 

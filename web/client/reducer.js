@@ -211,7 +211,12 @@ export function stepsOf(state, name, argument) {
     }
     case 'battleDetails':
       if (argument.roomId === state.seat.opening) return [...pendingEnd, event, { type: 'seated', id: argument.roomId }]
-      return argument.roomId === id ? [event] : [...pendingEnd, event]
+      if (argument.roomId === id) return [event]
+      // The server sends only the newest of a player's battles.
+      if (id && phase === 'playing' && state.sync && !state.battle.isCorrespondence && !state.battle.toWatch) {
+        return [{ type: 'ended', result: { reason: 'missed' } }, event]
+      }
+      return [...pendingEnd, event]
     case 'battleReconnect':
       return id && argument.roomId !== id ? [...pendingEnd, event] : [event]
     case 'battleEvent':

@@ -171,7 +171,9 @@ export class Session {
   /** Sends a surrender. The server rejects it only if the battle is over. */
   async surrender() {
     const surrender = { type: 'surrender', player: this.state.playerId }
-    await this.ask('submitPlayerSelection', surrender, { wanted: () => isFighting(this.state) }).catch(error => {
+    const id = this.state.battle.current?.id
+    const wanted = () => isFighting(this.state) && (!id || this.state.battle.current?.id === id)
+    await this.ask('submitPlayerSelection', surrender, { wanted }).catch(error => {
       if (!isNotLegal(error)) throw error
     })
   }

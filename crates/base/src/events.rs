@@ -224,6 +224,17 @@ impl Event {
         self.error_code() == CORRESPONDENCE_ERROR
     }
 
+    /// Returns whether a client sends the event to get into a live battle.
+    pub fn asks_for_battle(self) -> bool {
+        matches!(
+            self,
+            Self::JoinMatchmaking
+                | Self::JoinPrivateRoom
+                | Self::TogglePrivateRoomReady
+                | Self::StartPrivateRoomBattle
+        )
+    }
+
     /// Returns whether the event queries the state of a battle.
     pub fn is_battle_query(self) -> bool {
         matches!(

@@ -126,6 +126,9 @@ impl Gateway {
         if event == Event::JoinMatchmaking {
             socket.set_listens_late(matchmaking::is_wrapped(payload));
         }
+        if event.asks_for_battle() {
+            service.note_request_for_battle(socket);
+        }
         let key = key.map(|key| ScopedKey { scope: KeyScope::Player(socket.session.player), key });
         let req = EventRequest { socket: socket.clone(), key, deadline, responder, acked };
         let Some(req) = self.replay_if_retry(req).await else { return };

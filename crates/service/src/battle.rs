@@ -7,6 +7,7 @@
 
 mod choices;
 mod queries;
+mod surrenders;
 
 use std::sync::Arc;
 
@@ -47,6 +48,7 @@ impl Service {
         let Some((room, seat)) = self.seat_of(&req.socket) else {
             return self.refuse(req, Error::NoBattle).await;
         };
+        req.socket.record_battle();
         let _wait = self.host.witness().wait((room, seat));
         let is_private = |machine: &Machine| machine.room(room).is_some_and(|it| it.is_private());
         let is_private = self.cluster.read(|machine, _| is_private(machine)).value;

@@ -348,8 +348,12 @@ impl Dispatcher {
                 replica.into_iter().for_each(|replica| replica.remind(seat, cluster.log_time()));
             });
         }
-        let name = name.clone();
-        let send = move || local.notify(Notice::Matched(room, opponent, &name));
+        let (name, cluster) = (name.clone(), self.cluster.clone());
+        let send = move || {
+            let now = cluster.log_time();
+            local.state.battles.lock().matched = Some((room, now));
+            local.notify(Notice::Matched(room, opponent, &name));
+        };
         match self.sessions.mark_match_notified(session) {
             Some(previous) => self.host.after(previous, send),
             None => send(),

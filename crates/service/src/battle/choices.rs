@@ -27,6 +27,10 @@ impl Service {
         let Some((room, seat)) = self.seat_of(&req.socket) else {
             return self.refuse(req, TOO_LATE).await;
         };
+        let may_give_up = value["type"] == "surrender";
+        if may_give_up && !self.admits_surrender(&req.socket, (room, seat)) {
+            return self.refuse(req, TOO_LATE).await;
+        }
         let (has_owner, wait) = (self.has_owner(room), self.host.witness().wait((room, seat)));
         let selection = match has_owner {
             true => self.scripted_selection(room, seat, value).await,
@@ -46,9 +50,7 @@ impl Service {
         }
         let choice = Choice { seat, selection, prompt };
         if has_owner {
-            return self
-                .forward_choice(req, (room, wait), choice, value["type"] == "surrender")
-                .await;
+            return self.forward_choice(req, (room, wait), choice, may_give_up).await;
         }
         let input = self.query_replica(room, worker_deadline(), move |replica| {
             replica.ok_or(TOO_LATE)?.resolve(choice).map_err(Error::Choice)

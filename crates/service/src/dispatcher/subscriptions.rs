@@ -61,6 +61,9 @@ impl Dispatcher {
             self.notify_session(local);
         }
         let resumed = local.battle_to_resume().filter(|_| attachment == Attachment::Returned);
+        if attachment == Attachment::Returned && (info.is_some() || resumed.is_some()) {
+            local.record_battle();
+        }
         let was_watching =
             || resumed.is_some_and(|room| self.spectators.is_onlooker(&local.session, room));
         self.update_spectator(&local.session);

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use serverv2_battle::engine::Selection;
 use serverv2_battle::replica::Offer;
 use serverv2_machine::{
-    PrivateRoom, RoomId, Seat, SeatRange, SecretId, SessionKey, SocketId, TokenId,
+    LogTime, PrivateRoom, RoomId, Seat, SeatRange, SecretId, SessionKey, SocketId, TokenId,
 };
 use serverv2_raft::Cluster;
 
@@ -42,6 +42,8 @@ pub struct ClientState {
     pub(crate) spectating: Mutex<Spectating>,
     /// Whether this node has closed the socket because it could not reach a majority.
     pub(crate) was_isolated: AtomicBool,
+    /// The battles that a surrender may be meant for.
+    pub(crate) battles: Mutex<KnownBattles>,
     /// Whether the client has asked to join the queue over this socket.
     has_queued: AtomicBool,
     /// Whether the client has asked for its current private room, as the web page does whenever it is loaded.
@@ -56,6 +58,15 @@ pub struct ClientState {
     refused_start: Mutex<Weak<PrivateRoom>>,
     /// The choices that the battle's replica last offered.
     offer: Mutex<Option<Box<Offer>>>,
+}
+
+/// What a client may have in mind when it surrenders.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct KnownBattles {
+    /// Whether it has been in a battle, and has not asked for another since that ended.
+    pub(crate) has_earlier: bool,
+    /// Its last `matchSuccess`, and when that was sent.
+    pub(crate) matched: Option<(RoomId, LogTime)>,
 }
 
 /// The token with which a player authenticated.
@@ -119,6 +130,11 @@ impl Client {
     /// Records that a battle was created for the session while this socket was connected.
     pub(crate) fn record_match(&self) {
         self.state.was_matched.store(true, Ordering::Release);
+    }
+
+    /// Records that the client has been in a battle, on this connection or perhaps on an earlier one.
+    pub(crate) fn record_battle(&self) {
+        self.state.battles.lock().has_earlier = true;
     }
 
     /// Returns whether the client has reconnected to an existing battle without being reloaded.
