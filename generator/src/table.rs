@@ -148,6 +148,7 @@ table! { |d|
         1 ReassignBattles = d.pick(d.machine.nodes()).map(|it| ReassignBattles { node: it.id, incarnation: it.incarnation })?;
         4 Serving { behind_ms: d.ms() as u32 };
         3 HoldAbsentSeats { since_ms: d.ms() as u32 };
+        2 AwaitOwner = d.resume_battle().map(|it| AwaitOwner { room: it.room })?;
         2 LimitBattles { limit: d.one_in(3).then(|| u32::from(d.one_in(2))) };
         2 MoveBattles { to: d.pick(d.machine.nodes())?.id, count: 2 };
         14 ConfirmStep = d.confirm_step()?;

@@ -61,7 +61,7 @@
 //! | 14 | 0.6.0 | [`BeginEpoch`](crate::BeginEpoch) and the other commands that keep results and protections across a restore ([`EPOCH_LEVEL`]) |
 //! | 14 | 0.6.0 | [`CommitStep`](crate::CommitStep) and the other commands of the one node that runs a scripted battle ([`OWNER_LEVEL`]) |
 //! | 15 | 0.7.0 | [`ChangeAccess`](crate::ChangeAccess), [`SetOpenGuests`](crate::SetOpenGuests): a guest without a token has a secret id ([`DEFAULTS_LEVEL`]) |
-//! | 15 | 0.7.0 | [`Serving`](crate::Serving), [`HoldAbsentSeats`](crate::HoldAbsentSeats): readings and excuses replace the pauses and credits of clocks ([`DEFAULTS_LEVEL`]) |
+//! | 15 | 0.7.0 | [`Serving`](crate::Serving), [`HoldAbsentSeats`](crate::HoldAbsentSeats), [`AwaitOwner`](crate::AwaitOwner): readings and excuses replace the pauses and credits of clocks ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | after [`BeginEpoch`](crate::BeginEpoch), no deadline decides a battle against a player who has not returned ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | the other safe defaults that nodes of 0.6.0 would not keep ([`DEFAULTS_LEVEL`]) |
 //!

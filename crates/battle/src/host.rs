@@ -56,7 +56,7 @@ pub use self::witness::{Wait, Witness};
 pub use self::work::{CommittedEnd, InputCause, OpenReplica, SeatSocket};
 pub use super::replica::{BattleSubscriber, Closing};
 
-/// Runs a closure that emits several messages to sockets, and flushes them as one batch.
+/// Runs a closure that emits several messages to sockets, and flushes them as one batch, with those of any batch around it.
 pub type EmitBatcher = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
 
 /// Handle to the worker threads that run this node's battle replicas.
@@ -171,6 +171,11 @@ impl BattleHost {
         on_verdict: Box<dyn FnOnce(Verdict) + Send>,
     ) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(self.exchange.forward(room, choice, deadline, on_verdict))
+    }
+
+    /// Has the cluster check that a battle's owner can commit, because a player has waited for it.
+    pub fn await_owner(&self, room: RoomId) {
+        self.exchange.await_owner(room);
     }
 
     /// Returns the stopwatches of this node's players.

@@ -9,9 +9,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::commands::live_battle;
 use super::input::Input;
 use super::presence::Presence;
 use super::rooms::Room;
+use crate::CorrespondenceView;
 use crate::applied::Done;
 use crate::clock::LogTime;
 use crate::codec::Added;
@@ -19,7 +21,7 @@ use crate::commands::CommandHandler;
 use crate::due::Due;
 use crate::ids::{NodeId, PlayerId, RoomId, SessionKey};
 use crate::levels::DEFAULTS_LEVEL;
-use crate::limits::{EXCUSES_MAX, HOLD_MS, OUTAGE_MAX_MS};
+use crate::limits::{EXCUSES_MAX, HOLD_MS, OUTAGE_MAX_MS, SERVING_INTERVAL_MS};
 use crate::rejection::Rejection;
 use crate::seats::Seat;
 use crate::state::{ApplyContext, Machine};
@@ -67,6 +69,8 @@ impl fmt::Display for Reading {
 pub(crate) struct Served {
     pub(crate) at: LogTime,
     behind_ms: u32,
+    /// Whether an [`AwaitOwner`] has asked for the next.
+    is_awaited: bool,
 }
 
 /// How a seat has lost its witness.
@@ -95,7 +99,7 @@ impl CommandHandler for Serving {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if let Some(node) = machine.nodes.live_process(ctx.request.node, ctx.request.incarnation) {
-            node.served.0 = Served { at: ctx.now, behind_ms: self.behind_ms };
+            node.served.0 = Served { at: ctx.now, behind_ms: self.behind_ms, is_awaited: false };
         }
         Ok(Done)
     }
@@ -104,6 +108,35 @@ impl CommandHandler for Serving {
 impl fmt::Display for Serving {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "serving behind={}ms", self.behind_ms)
+    }
+}
+
+/// Asks a battle's owner for one [`Serving`], because a player waits for it. An owner of only correspondence battles proposes
+/// none by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AwaitOwner {
+    /// The battle's room.
+    pub room: RoomId,
+}
+
+impl CommandHandler for AwaitOwner {
+    const POSITION: u32 = 99;
+    const KIND: u8 = 112;
+    const LEVEL: u32 = DEFAULTS_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, _: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let owner = live_battle(machine, self.room)?.coordinator;
+        let incarnation = machine.nodes.get(owner).map(|it| it.incarnation);
+        if let Some(node) = incarnation.and_then(|it| machine.nodes.live_process(owner, it)) {
+            node.served.0.is_awaited = true;
+        }
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for AwaitOwner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "await-owner {}", self.room)
     }
 }
 
@@ -153,6 +186,11 @@ impl fmt::Display for HoldAbsentSeats {
 }
 
 impl Room {
+    /// An excuse leaves one input for each seat, and so never aborts the battle.
+    fn has_room_for_excuse(&self) -> bool {
+        !self.is_forfeited() && self.inputs.len() + self.seats.count() <= self.inputs_max()
+    }
+
     /// Returns the time and the hold of each of a seat's excuses, newest first.
     fn excuses(&self, of: Seat) -> impl Iterator<Item = (LogTime, u32)> {
         self.inputs.iter().rev().filter_map(move |it| match it.input {
@@ -189,13 +227,14 @@ impl Machine {
         self.timed_rooms(self.rooms.coordinators.get(&node).into_iter().flatten().copied())
     }
 
-    /// Returns whether a node coordinates a live battle or has one of its players. Correspondence battles do not count,
-    /// because a cluster may be idle for days during one.
+    /// Returns whether a node coordinates a live battle or has one of its players. A correspondence battle counts only
+    /// after an [`AwaitOwner`], because a cluster may be idle for days during one.
     pub fn has_duties(&self, node: NodeId) -> bool {
         let is_here = |key: &SessionKey| self.sessions.get(key).is_some_and(|it| it.node == node);
         let mut rooms = self.timed_rooms(self.rooms.ids_after(None));
         self.has_witnesses()
             && (self.coordinated_rooms(node).next().is_some()
+                || self.nodes.get(node).is_some_and(|it| it.served.is_awaited)
                 || rooms.any(|(_, room)| room.seats.iter().any(|it| is_here(&it.session))))
     }
 
@@ -223,6 +262,20 @@ impl Machine {
         Some(session.map_or(room.coordinator, |it| it.node))
     }
 
+    /// Returns the time for which a seat's witness has not vouched, if that is not `node` and its [`Serving`] is overdue.
+    pub fn unvouched_ms(
+        &self,
+        (id, seat): (RoomId, Seat),
+        node: NodeId,
+        now: LogTime,
+    ) -> Option<u64> {
+        let witness = self.witness(id, seat).filter(|it| *it != node && self.has_witnesses())?;
+        let (_, room) = self.timed_rooms([id].into_iter()).next()?;
+        let Served { at, behind_ms, .. } = *self.nodes.get(witness)?.served;
+        let silent_ms = now.ms_since(at.max(room.setup.at));
+        (silent_ms > SERVING_INTERVAL_MS * 5 / 4).then(|| silent_ms + u64::from(behind_ms))
+    }
+
     /// Gives a session's seat the time back for which a node, its witness until now, has not vouched.
     pub(crate) fn settle_witness(
         &mut self,
@@ -232,7 +285,7 @@ impl Machine {
     ) {
         let Some((id, seat)) = self.rooms.live_seat(key) else { return };
         let Some(began) = self.rooms.get(id).map(|it| it.setup.at) else { return };
-        let Served { at, behind_ms } =
+        let Served { at, behind_ms, .. } =
             self.nodes.get(node).map(|it| *it.served).unwrap_or_default();
         let silent_ms = ctx.now.ms_since(at.max(began));
         let back_ms = match loss {
@@ -247,6 +300,20 @@ impl Machine {
         }
     }
 
+    /// Gives up to [`HOLD_MS`] back to a session whose node has failed, if its correspondence battle is open and its time is
+    /// about to end. A choice may have been lost with that node.
+    pub(crate) fn excuse_correspondence(&mut self, ctx: &mut ApplyContext<'_>, key: &SessionKey) {
+        let Some((id, seat)) = self.rooms.live_seat(key) else { return };
+        let row = CorrespondenceView::new(ctx.records).get(id).filter(|_| self.has_witnesses());
+        let deadline = row.and_then(|it| it.turn.deadlines[seat]);
+        if deadline.is_some_and(|at| at <= ctx.now.plus_ms(HOLD_MS.into()))
+            && self.rooms.get(id).is_some_and(Room::has_room_for_excuse)
+        {
+            let excuse = Input::Excuse { seat, back_ms: HOLD_MS, hold_ms: 0, is_provoked: false };
+            let _ = self.append(ctx, id, excuse);
+        }
+    }
+
     /// Lets the clock of a player who has returned run again.
     pub(crate) fn end_hold(&mut self, ctx: &mut ApplyContext<'_>, (id, seat): (RoomId, Seat)) {
         if self.rooms.get(id).is_some_and(|room| room.hold(seat, ctx.now).is_some()) {
@@ -254,7 +321,7 @@ impl Machine {
         }
     }
 
-    /// Appends an [`Input::Excuse`] to a live battle. It leaves one input for each seat, and so never aborts the battle.
+    /// Appends an [`Input::Excuse`] to a live battle.
     fn excuse(
         &mut self,
         ctx: &mut ApplyContext<'_>,
@@ -264,8 +331,7 @@ impl Machine {
         is_provoked: bool,
     ) {
         let has_room = self.timed_rooms([id].into_iter()).any(|(_, room)| {
-            !room.is_forfeited()
-                && room.inputs.len() + room.seats.count() <= room.inputs_max()
+            room.has_room_for_excuse()
                 && !(is_provoked && room.excuses(seat).count() >= EXCUSES_MAX)
         });
         if has_room && self.has_witnesses() {

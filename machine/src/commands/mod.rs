@@ -156,6 +156,7 @@ table::commands! {
         SetOpenGuests => Done,
         Serving => Done,
         HoldAbsentSeats => Done,
+        AwaitOwner => Done,
     }
 }
 

@@ -280,6 +280,9 @@ pub(crate) fn close_session(
     let (session, socket) = (key.clone(), closed.socket.clone());
     ctx.emit(Effect::SessionClosed { session, socket, node: closed.node });
     let grace_ms = grace_ms.min(GRACE_MAX_MS);
+    if cause == CloseCause::NodeLost {
+        machine.excuse_correspondence(ctx, key);
+    }
     machine.begin_absence(ctx, (key, &closed), cause, grace_ms);
     machine.lose_seat(ctx, key, &closed, siblings, (cause, grace_ms));
     if cause == CloseCause::NodeLost

@@ -102,7 +102,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 99);
+    assert_eq!(kinds.len(), 100);
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! Fixtures for readings and excuses, from feature level 15 on.
 
 use serverv2_machine::{
-    Added, AppendInput, CloseSession, Command, Entry, HoldAbsentSeats, Input, Machine,
+    Added, AppendInput, AwaitOwner, CloseSession, Command, Entry, HoldAbsentSeats, Input, Machine,
     MemoryRecords, NodeUp, RaiseLevel, Reading, RoomId, Seat, Serving, TickBattle,
 };
 
 use crate::{proposal, scripted_state_with, session};
 
-fn commands(room: RoomId) -> [(&'static str, Command); 5] {
+fn commands(room: RoomId) -> [(&'static str, Command); 6] {
     let (session, input) = (session("ann", "1"), Input::Select(Seat::A, "1".into()));
     let reading = Added(Some(Reading::Choice { used_ms: 70_000, allowance_ms: 300, after: 2 }));
     let choice = AppendInput { session: session.clone(), room, input, reading };
@@ -25,6 +25,7 @@ fn commands(room: RoomId) -> [(&'static str, Command); 5] {
                 .into(),
         ),
         ("hold-absent-seats", HoldAbsentSeats { since_ms: 3_000 }.into()),
+        ("await-owner", AwaitOwner { room }.into()),
     ]
 }
 

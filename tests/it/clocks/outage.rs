@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{timer, turn_left};
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Server, TestBattle, TestPlayer, eventually};
+use crate::harness::{ClientBuilder, Server, TestBattle, TestPlayer, eventually};
 
 /// Length of the outage, which exceeds the timers that must not expire during it.
 const OUTAGE: Duration = Duration::from_secs(11);
@@ -49,6 +49,24 @@ async fn clocks_keep_correct_time_across_leader_failure() {
     assert!((lost - lost_total).abs() < 0.05, "both clocks run together: {lost} {lost_total}");
     let theirs = timer(&battle.b).await;
     assert_eq!(theirs["state"], "paused", "B has chosen");
+}
+
+#[tokio::test]
+async fn choice_over_an_older_socket_is_not_charged_for_the_failed_node_of_the_newer() {
+    let mut cluster = TestCluster::start_with(|_, it| it.env("NODE_GONE_AFTER_MS", "600000")).await;
+    let leader = cluster.leader(0).await;
+    let (battle, failing) = (TestBattle::started(&cluster.nodes[leader]).await, (leader + 1) % 3);
+    let choice = battle.a.available_of("use-skill").await;
+    let (started, before) = (Instant::now(), timer(&battle.a).await);
+    let tab = ClientBuilder::player(&cluster.nodes[failing], &battle.a.id);
+    let tab = tab.session(&battle.a.session).open().await;
+    tab.settle().await;
+    cluster.nodes[failing].kill9();
+    let served = started.elapsed().as_secs_f64();
+    sleep(Duration::from_secs(3)).await;
+    battle.a.submit(&choice).await;
+    let lost = total_left(&before) - total_left(&timer(&battle.a).await);
+    assert!(lost < served + SLACK, "{lost} s on the clock in {served} s");
 }
 
 #[tokio::test]

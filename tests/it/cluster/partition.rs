@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::socket::Client;
-use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
+use crate::harness::{ClientBuilder, Http, Server, TestBattle, TestPlayer, eventually, guest};
 
 /// A node without a majority responds within 5 s (docs/protocol §3.3). The rest is allowance for latency.
 const ACK_TIMEOUT: Duration = Duration::from_secs(7);
@@ -24,6 +24,52 @@ async fn partitioned_follower_rejects_keeps_sockets_and_recovers() {
 #[tokio::test]
 async fn partitioned_leader_rejects_keeps_sockets_and_recovers() {
     assert_partition_behaviour(true).await;
+}
+
+#[tokio::test]
+async fn correspondence_battle_leaves_an_owner_that_cannot_call_out() {
+    let pack = tempfile::tempdir().expect("a directory");
+    let rules = "export default { start: () => ({ n: 0 }), choices: (_, seat) => (seat === 0 ? ['go'] : []),
+        choose(state) { state.n += 1 }, end: () => null, view: state => state }";
+    std::fs::create_dir(pack.path().join("rulesets")).expect("a directory");
+    for (name, text) in [
+        ("pack.json", r#"{"id": "turns", "rules": "rules.js"}"#),
+        ("rules.js", rules),
+        ("rulesets/days.toml", "id = 'days'\ncorrespondence = true"),
+    ] {
+        std::fs::write(pack.path().join(name), text).expect("a file");
+    }
+    let dir = pack.path().to_string_lossy();
+    let (cluster, links) = TestCluster::start_with_links(|_, it| it.env("PACKS_DIR", &dir)).await;
+    let leader = cluster.leader(0).await;
+    let healthy = &cluster.nodes[leader];
+    let player = async || {
+        let request =
+            Http::post(healthy, "/api/v1/auth/create-guest").json(&json!({"token": true}));
+        let account = request.send().await.json();
+        let text = |pointer| account.pointer(pointer).and_then(Value::as_str).expect("a text");
+        let client = ClientBuilder::player(healthy, text("/data/playerId"));
+        client.token(text("/data/auth/accessToken")).open().await
+    };
+    // Each node gets one of the battles.
+    let mut clients = Vec::new();
+    for _ in &cluster.nodes {
+        let (pair, request) = ([player().await, player().await], [json!({"ruleSetId": "days"})]);
+        pair[0].ok("requestCorrespondence", &request).await;
+        let room = pair[1].ok("requestCorrespondence", &request).await["roomId"].take();
+        for client in pair {
+            client.ok("openBattle", &[json!({"roomId": room})]).await;
+            client.ok("getState", &[]).await;
+            clients.push(client);
+        }
+    }
+    links.block_calls_from((leader + 1) % 3);
+    let go = [json!("go")];
+    let acks = join_all(clients.iter().map(|it| it.request("submitPlayerSelection", &go))).await;
+    let taken = acks.iter().filter(|it| it["status"] == "SUCCESS");
+    assert_eq!(taken.count(), cluster.nodes.len(), "{acks:?}");
+    let is_dead = |stats: &Value| stats["instances"]["healthy"] == 2;
+    eventually("dead node", || cluster.stats(leader), is_dead).await;
 }
 
 async fn assert_partition_behaviour(is_leader: bool) {

@@ -39,6 +39,12 @@ impl Links {
         self.modify(|_, state| state.latency_ms = start..end);
     }
 
+    /// Holds the data of the connections that a node opens, so that it still answers the others' calls.
+    #[allow(dead_code, reason = "the tests of the `raft` crate do not use it")]
+    pub(crate) fn block_calls_from(&self, node: usize) {
+        self.modify(|(from, _), state| state.is_partitioned |= from == node);
+    }
+
     /// Partitions a node from all others. Their data is held until the partition heals.
     pub(crate) fn isolate(&self, node: usize) {
         self.modify(|(from, to), state| state.is_partitioned |= from == node || to == node);

@@ -7,10 +7,10 @@ import { afterEach, test } from 'node:test'
 import { backend, battle, SECRETS, start } from '../backend.mjs'
 import { begin, closeAll, twoPlayers } from '../player.mjs'
 import { temporary } from '../programs.mjs'
-import { startServer, writeFiles } from '../server.mjs'
+import { startCluster, startServer, writeFiles } from '../server.mjs'
 import { startPostgres } from '../services.mjs'
 import { eventually, until } from '../wait.mjs'
-import { lettersPack, meet, rest, Writer } from './letters.mjs'
+import { byMail, invite, lettersPack, meet, rest, Writer, writers } from './letters.mjs'
 
 afterEach(closeAll)
 
@@ -24,11 +24,16 @@ const AUCTION = `export default {
   view: () => ({}),
 }`
 
-test('players who run out of time together share a place, and nobody wins if none remains', async t => {
+/** Here, the first timeout that is played ends the battle against its seat. */
+const STRICT_AUCTION = AUCTION.replace(/end: .*/, `timeout: (state, seat) => void (state.late = seat),
+  end: ({ isDone, late }) => late >= 0 && { winners: [...isDone.keys()].filter(seat => seat !== late) },`)
+
+/** @param {import('node:test').TestContext} t @param {string} rules @param {string} timeout */
+async function idleAuctions(t, rules, timeout) {
   const PACKS_DIR = writeFiles({
     'pack.json': JSON.stringify({ id: 'auction', rules: 'rules.js', seats: { min: 2, max: 4 } }),
-    'rules.js': AUCTION,
-    'rulesets/any.toml': 'id = "any"\ndefault = true\n[clocks]\nturn = 2\ntimeout = "lose"\n',
+    'rules.js': rules,
+    'rulesets/any.toml': `id = "any"\ndefault = true\n[clocks]\nturn = 2\ntimeout = "${timeout}"\n`,
   })
   const { node, stop } = await startServer({ ...SECRETS, PACKS_DIR })
   t.after(stop)
@@ -38,13 +43,42 @@ test('players who run out of time together share a place, and nobody wins if non
     await Promise.all(players.map(async it => (await it.hears('matchSuccess'), it.ok('ready'))))
     await Promise.all(players.slice(2).map(async it => (await it.hears('TURN_ACTION'), it.choose('bid'))))
     const { result } = await battle(node, roomId, it => it.result)
+    assert.deepEqual(result.seats[0].rating, result.seats[1].rating)
     return result.isAborted ? 'aborted' : result.seats.map(({ status }, at) => `${result.places[at].place} ${status}`).join(', ')
   }
-  assert.deepEqual(await Promise.all([2, 3, 4].map(play)), [
+  return await Promise.all([2, 3, 4].map(play))
+}
+
+test('players who run out of time together share a place, and nobody wins if none remains', async t => {
+  assert.deepEqual(await idleAuctions(t, AUCTION, 'lose'), [
     'aborted',
     '2 timed_out, 2 timed_out, 1 played',
     '3 timed_out, 3 timed_out, 2 played, 1 played',
   ])
+})
+
+test('the order in which simultaneous timeouts are played decides nothing', async t => {
+  const places = (await idleAuctions(t, STRICT_AUCTION, 'choose')).map(it => it.replace(/ [a-z_]+/g, ''))
+  assert.deepEqual(places, ['aborted', '2, 2, 1', '3, 3, 1, 1'])
+})
+
+test('players whom simultaneous timeouts eliminate share a place', async t => {
+  const rules = AUCTION.replace(/end: .*/, `timeout(state, seat) { state.isDone[seat] = true; state.out = [...(state.out ?? []), seat] },
+    out: ({ out = [] }, seat) => out.includes(seat),
+    end: ({ isDone, out = [] }) => out.length >= Math.min(2, isDone.length - 1) && { places: isDone.map((_, seat) => (out.includes(seat) ? 4 - out.indexOf(seat) : 1)) },`)
+  const places = (await idleAuctions(t, rules, 'choose')).map(it => it.replace(/ [a-z_]+/g, ''))
+  assert.deepEqual(places, ['aborted', '2, 2, 1', '3, 3, 1, 1'])
+})
+
+test('a correspondence player whose node fails in their last minute gets their time back', async t => {
+  const { nodes: [one, two], stop } = await startCluster({ PACKS_DIR: lettersPack({ ruleSets: { short: byMail('turn = "50s"') } }) })
+  t.after(stop)
+  const [ann, bob] = await writers(two, one)
+  const roomId = await invite(ann, bob, 'short')
+  await ann.open(roomId)
+  const { msLeft } = await bob.listed(roomId, it => it.msLeft < 47_000)
+  await two.kill()
+  await bob.listed(roomId, it => it.msLeft > msLeft)
 })
 
 test("the report of a built-in battle is replayed with its rule set's clocks", async t => {
@@ -62,6 +96,20 @@ test("the report of a built-in battle is replayed with its rule set's clocks", a
   await ann.play(1)
   assert.equal((await ann.hears('BATTLE_END')).data.reason, 'total_time_timeout')
   await until('the messages', async () => JSON.stringify(await backend(node, `/battles/${ann.room}/report`)).includes('BATTLE_END'))
+})
+
+test('a seated player with a token returns within a short grace period while the database is down', async t => {
+  const database = await startPostgres()
+  t.after(() => database.server.stop())
+  const { node, stop } = await startServer({ ...database.env, PACKS_DIR: lettersPack({ ruleSets: { short: '[clocks]\nturn = 60\ngrace = 2' } }) })
+  t.after(stop)
+  const [ann, bob] = await writers(node, node)
+  await meet([ann, bob], 'short')
+  await database.server.stop()
+  ann.close()
+  const back = await Writer.at(node, ann.account, { takeOver: 'true' })
+  await back.choose('hello')
+  await bob.sees('hello')
 })
 
 test('an absent guest without a token keeps their seat and their time while the database is down', async t => {

@@ -161,6 +161,8 @@ impl Clocks {
         if is_provoked {
             clock.allowance_ms += u32::try_from(given_ms).unwrap_or(0);
         }
-        clock.holiday_until = self.settled.plus_ms(hold_ms.into());
+        if !self.limits.is_correspondence() {
+            clock.holiday_until = self.settled.plus_ms(hold_ms.into());
+        }
     }
 }

@@ -150,7 +150,10 @@ impl HostFixture {
     }
 
     async fn with_engines(engines: &Engines) -> Self {
-        let batcher: EmitBatcher = Arc::new(|emit| emit());
+        Self::with_batcher(engines, Arc::new(|emit| emit())).await
+    }
+
+    async fn with_batcher(engines: &Engines, batcher: EmitBatcher) -> Self {
         let node = SingleNode::start(engines.packs()).await;
         let host = BattleHost::start(&node.cluster, engines, &Arc::default(), &batcher).unwrap();
         Self { host, node }

@@ -168,15 +168,22 @@ impl Witness {
         seat: (RoomId, Seat),
         is_free: impl FnOnce(&mut Stopwatch) -> bool,
     ) -> Option<Wait> {
-        let after = self.cluster.read(|it, _| Some(it.room(seat.0)?.last_number())).value?;
-        let (log_time, mut state) = (self.cluster.log_time(), self.state.lock());
+        let (log_time, me) = (self.cluster.log_time(), self.cluster.node());
+        let read = self.cluster.read(|it, _| {
+            Some((it.room(seat.0)?.last_number(), it.unvouched_ms(seat, me, log_time)))
+        });
+        let ((after, unvouched_ms), mut state) = (read.value?, self.state.lock());
         let (now, uses_log) = (state.now(), state.rooms.get(&seat.0)?.is_correspondence);
         let stopwatch = state.stopwatch(seat)?;
         stopwatch.begin_wait(now);
-        let (reading, lag_ms) = match uses_log {
+        let (mut reading, lag_ms) = match uses_log {
             true => (stopwatch.read_log(after, log_time), 0),
             false => (stopwatch.read(after, now), stopwatch.lag_ms(log_time, now)),
         };
+        // A player may fall back on an older connection when their node fails. The excuse would come too late for this choice.
+        if let Reading::Choice { used_ms, .. } = &mut reading {
+            *used_ms = used_ms.saturating_sub(unvouched_ms.unwrap_or(0));
+        }
         Some(Wait { witness: self.clone(), seat, is_free: is_free(stopwatch), reading, lag_ms })
     }
 

@@ -186,10 +186,18 @@ impl Worker {
             work.queries = room.admit_queries(work.queries);
         }
         for query in work.queries {
+            self.flush_before_rules(id);
             query(self.rooms.get_mut(&id).map(|room| &mut room.replica));
         }
         work.callbacks.into_iter().for_each(|callback| callback());
         RoomWork { removed: work.removed, ..RoomWork::default() }
+    }
+
+    /// Sends the messages so far if a room has its rules here. They may be slow, and a player's stopwatch already runs.
+    pub(super) fn flush_before_rules(&self, id: RoomId) {
+        if self.rooms.get(&id).is_some_and(|it| it.is_scripted() && it.replica.has_rules()) {
+            (self.batcher)(&mut || ());
+        }
     }
 
     pub(super) fn is_interrupted(&self, id: RoomId) -> bool {

@@ -21,6 +21,9 @@ use crate::secret_id::Alias;
 use crate::sockets::traffic::Traffic;
 use crate::sockets::wire::{HandshakeAuth, HandshakeError};
 
+/// Time for which a player whose clock may be running waits for the database.
+const SEATED_LOOKUP_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(250);
+
 /// Timeout for a linearizable read of the session to take over, after which the local state is used.
 const TAKEOVER_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of CONNECT attempts on one connection. The Socket.IO client library opens a new connection for each
@@ -121,16 +124,22 @@ impl Gateway {
             None => player.parse().map_err(|_| HandshakeError::PlayerNotFound)?,
         };
         let text = auth.token().or_else(|| non_empty(handshake.token));
-        let (account, is_stand_in) = match self.service.accounts.player_for_auth(player).await {
+        let has_proof = text.is_some() || alias.is_some();
+        let seated = || {
+            let seated =
+                self.service.cluster.read(|it, records| it.seated_account(records, player));
+            seated.value.filter(|_| has_proof)
+        };
+        let mut lookup = self.service.accounts.player_for_auth(player);
+        let found = match tokio::time::timeout(SEATED_LOOKUP_TIMEOUT, &mut lookup).await {
+            Ok(found) => found,
+            Err(_) if seated().is_some() => Err(StoreError::NoDatabase),
+            Err(_) => lookup.await,
+        };
+        let (account, is_stand_in) = match found {
             Ok(account) => (account, false),
             Err(error) => {
-                let seated = self
-                    .service
-                    .cluster
-                    .read(|it, records| it.seated_account(records, player))
-                    .value;
-                let has_proof = text.is_some() || alias.is_some();
-                let seated = seated.filter(|_| error == StoreError::NoDatabase && has_proof);
+                let seated = seated().filter(|_| error == StoreError::NoDatabase);
                 (Some(seated.ok_or(HandshakeError::AuthenticationError)?), true)
             }
         };

@@ -125,12 +125,14 @@ pub(super) struct SendQueue {
 }
 
 /// Runs the closure, buffering the messages that it sends, and then flushes them in one task on the sockets' runtime.
+///
+/// Inside another batch, it flushes that one's messages too.
 pub(crate) fn batched(runtime: &Handle, send: impl FnOnce()) {
     /// Flushes on drop, so that it also happens after a panic.
-    struct FlushGuard<'a>(&'a Handle);
+    struct FlushGuard<'a>(&'a Handle, bool);
     impl Drop for FlushGuard<'_> {
         fn drop(&mut self) {
-            let send_queues = BATCHED_QUEUES.take().unwrap_or_default();
+            let send_queues = BATCHED_QUEUES.replace(self.1.then(Vec::new)).unwrap_or_default();
             if !send_queues.is_empty() {
                 self.0.spawn(async move {
                     send_queues.iter().for_each(|send_queue| send_queue.flush());
@@ -138,8 +140,9 @@ pub(crate) fn batched(runtime: &Handle, send: impl FnOnce()) {
             }
         }
     }
-    BATCHED_QUEUES.set(Some(Vec::new()));
-    let _flush = FlushGuard(runtime);
+    let outer = BATCHED_QUEUES.take();
+    let _flush = FlushGuard(runtime, outer.is_some());
+    BATCHED_QUEUES.set(Some(outer.unwrap_or_default()));
     send();
 }
 

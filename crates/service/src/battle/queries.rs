@@ -13,6 +13,9 @@ use crate::{COMMIT_TIMEOUT, Error, Request, Responder, Service};
 /// Polling interval while waiting for the replica of a live battle.
 const REPLICA_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// Interval at which a waiting query has the cluster check the battle's owner.
+const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Timeout for a query while its battle is being replayed or waits for its owner.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -75,6 +78,7 @@ impl Service {
         mut query: impl FnOnce(Option<&mut Replica>) -> T + Send + 'static,
     ) -> Result<T, Error> {
         let latest_deadline = until + REPLAY_TIMEOUT;
+        let mut check_owner_at = Instant::now() + OWNER_CHECK_INTERVAL;
         loop {
             let (reply, mut replied) = oneshot::channel();
             let pending_query = ReplicaQuery { query: Some(query), reply: Some(reply) };
@@ -87,6 +91,10 @@ impl Service {
                 let is_busy = || self.has_owner(room) && self.cluster.has_quorum();
                 if replied.is_err() && (self.host.is_replaying(room) || is_busy()) {
                     until = until.max(worker_deadline()).min(latest_deadline);
+                }
+                if Instant::now() >= check_owner_at && is_busy() {
+                    self.host.await_owner(room);
+                    check_owner_at = Instant::now() + OWNER_CHECK_INTERVAL;
                 }
                 if replied.is_ok() || Instant::now() >= until {
                     break replied;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    Added, AddedReading, LogTime, Machine, Rejection, Reply, RequestId, RoomId, ScopedKey, Seat,
-    SessionKey,
+    Added, AddedReading, AwaitOwner, LogTime, Machine, Rejection, Reply, RequestId, RoomId,
+    ScopedKey, Seat, SessionKey,
 };
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::exchange::{Exchange, Message};
 use crate::host::witness::Wait;
+use crate::host::worker::propose;
 use crate::replica::{Choice, InputResult};
 
 /// Time after which a choice is sent again, and the interval from then on.
@@ -141,6 +142,21 @@ impl Exchange {
         }
     }
 
+    /// See [`BattleHost::await_owner`](crate::host::BattleHost::await_owner).
+    pub(in crate::host) fn await_owner(&self, room: RoomId) {
+        let is_unwatched = self.cluster.read(|machine, _| {
+            let owner = machine.room(room).filter(|it| it.is_live())?.coordinator;
+            Some(
+                machine.has_witnesses()
+                    && owner != self.cluster.node()
+                    && !machine.has_duties(owner),
+            )
+        });
+        if is_unwatched.value == Some(true) {
+            self.runtime.spawn(propose(self.cluster.clone(), AwaitOwner { room }.into()));
+        }
+    }
+
     /// See [`BattleHost::choose`](crate::host::BattleHost::choose).
     pub(in crate::host) async fn forward(
         &self,
@@ -169,6 +185,7 @@ impl Exchange {
             if verdict.is_some() || Instant::now() >= give_up_at {
                 break;
             }
+            self.await_owner(room);
         }
         let known = self.cluster.read(|machine, _| choice.known_verdict(machine, room)).value;
         self.conclude(choice.id, known.unwrap_or(Verdict::Unknown));

@@ -47,3 +47,24 @@ async fn other_rooms_are_served_while_a_scripted_one_is_busy() {
     drop(release);
     assert_complete_sequence(&receive_until_marker(&a_rx), 0);
 }
+
+#[tokio::test]
+async fn answer_to_a_query_is_flushed_before_the_next_may_call_the_rules() {
+    let engines = Engines::load(Some(Path::new("../../examples/words"))).unwrap();
+    let pack = engines.packs().iter().find(|pack| pack.is_scripted()).unwrap().clone();
+    let (note, notes) = channel();
+    let flushed = note.clone();
+    let batcher = move |emit: &mut dyn FnMut()| _ = (emit(), flushed.send("flush"));
+    let fixture = HostFixture::with_batcher(&engines, Arc::new(batcher)).await;
+    let setup = Arc::new(BattleSetup { pack, ..sample_setup() });
+    let (inputs, audience) = Default::default();
+    fixture.host.open(room('r'), OpenReplica { setup, inputs, coordinator: COORDINATOR, audience });
+    let release = fixture.block_worker();
+    for name in ["first", "second"] {
+        let note = note.clone();
+        fixture.host.with_replica(room('r'), move |_| note.send(name).unwrap());
+    }
+    drop(release);
+    let mut notes = std::iter::repeat_with(|| notes.recv_timeout(DEADLINE).unwrap());
+    assert_eq!(notes.by_ref().skip_while(|it| *it != "first").nth(1), Some("flush"));
+}
