@@ -4,7 +4,7 @@
 #
 # The base images are build arguments, so that you can use your own registry. The build base needs cargo, a C compiler
 # and Debian's CA certificates. The runtime base needs the C library.
-ARG BUILD_BASE=rust:1-slim-bookworm
+ARG BUILD_BASE=rust:1.100-slim-bookworm
 ARG RUNTIME_BASE=debian:bookworm-slim
 
 FROM ${BUILD_BASE} AS build

@@ -27,8 +27,8 @@ RUNNER = $(WITH_SERVER) node tests/js/runner/main.mjs
 
 # The release from which `make mixed` upgrades.
 PREVIOUS ?= fc83e7a
-# An executable of Node.js 20, in which `make mixed` continues released battles.
-NODEJS_20 ?= $(shell command -v node)
+# An executable of Node.js 20, in which `make mixed` continues released battles; installed with micromamba if empty.
+NODEJS_20 ?=
 
 # Scenarios or alerts for `make alerts`; all if empty.
 SCENARIOS ?=
@@ -153,8 +153,9 @@ outage: ## Kill, flush, fill and freeze Redis during battles; fails if a request
 
 mixed: server ## Play battles during a rolling upgrade from the previous release, or from the commit PREVIOUS.
 	@bash tests/setup/node.sh
+	$(if $(NODEJS_20),,bash tests/setup/conda.sh "$(TARGET_DIR)/nodejs-20" bin/node:nodejs=20 -- true)
 	previous=$$(bash tests/setup/previous.sh "$(PREVIOUS)" "$(TARGET_DIR)"); SERVERV2_PREVIOUS="$$previous" \
-		NODEJS_20="$(NODEJS_20)" cargo test --locked --workspace --test it -- --ignored real_older_build released::; \
+		NODEJS_20="$(or $(NODEJS_20),$(TARGET_DIR)/nodejs-20/bin/node)" cargo test --locked --workspace --test it -- --ignored real_older_build released::; \
 		SERVERV2_PREVIOUS="$$previous" $(WITH_SERVER) node --test --test-name-pattern='rolling upgrade' tests/js/rules/{owner,starts}.test.mjs
 
 compose-test: server ## Kill and partition the containers of docker-compose.yml during battles. Needs root on Debian.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::{Args, Parser, Subcommand};
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use crate::bugs::{self, BugsArgs};
 use crate::check::Verdict;

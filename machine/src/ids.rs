@@ -239,27 +239,37 @@ macro_rules! text_newtype {
 
 text_newtype!(
     /// Id of a Socket.IO connection. A session may use many over time.
-    SocketId, SOCKET_ID_LEN_MAX, |c| !c.is_control()
+    SocketId,
+    SOCKET_ID_LEN_MAX,
+    |c| !c.is_control()
 );
 text_newtype!(
     /// A request id chosen by a client (`requestId`, `Idempotency-Key`).
-    ClientKey, KEY_LEN_MAX, |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-')
+    ClientKey,
+    KEY_LEN_MAX,
+    |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-')
 );
 
 text_newtype!(
     /// An email address. Its format is validated at the API boundary. Addresses are compared as exact strings
     /// (docs/protocol §9).
-    Email, EMAIL_LEN_MAX, |c| c.is_ascii_graphic()
+    Email,
+    EMAIL_LEN_MAX,
+    |c| c.is_ascii_graphic()
 );
 
 text_newtype!(
     /// The code that players type to join a private room: six upper-case letters and digits.
-    PrivateRoomCode, PRIVATE_ROOM_CODE_LEN, |c| c.is_ascii_uppercase() || c.is_ascii_digit()
+    PrivateRoomCode,
+    PRIVATE_ROOM_CODE_LEN,
+    |c| c.is_ascii_uppercase() || c.is_ascii_digit()
 );
 
 text_newtype!(
     /// Id of a rule set, which also identifies its queue and its ratings.
-    RuleSetId, RULE_SET_ID_LEN_MAX, |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
+    RuleSetId,
+    RULE_SET_ID_LEN_MAX,
+    |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
 );
 
 pub(crate) const PRIVATE_ROOM_CODE_LEN: usize = 6;

@@ -1,7 +1,7 @@
 //! The installed versions of Node.js, in which a pack can choose to run its rules.
 //!
-//! A pack names a major version, such as `node-24`. Its engine is named after that and after the results of
-//! `js/probes.js`, such as `node-24/1-0123456789ab`. A battle keeps that name, so it runs only in a Node that computes
+//! A pack names a major version, such as `node-26`. Its engine is named after that and after the results of
+//! `js/probes.js`, such as `node-26/1-0123456789ab`. A battle keeps that name, so it runs only in a Node that computes
 //! the same. Every runner repeats the probes before it loads the rules.
 
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ type IsNeeded = dyn Fn(&Bundle) -> bool + Send + Sync;
 #[derive(Debug)]
 pub struct Nodejs {
     path: PathBuf,
-    /// Its version, such as `v24.1.0`.
+    /// Its version, such as `v26.1.0`.
     pub version: String,
     numbers: (u32, u32),
     /// The name of the engine that it provides.

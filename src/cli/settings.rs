@@ -167,7 +167,7 @@ fn send_test_email(mail: &MailSettings, to: &str) -> Result<String, Box<dyn std:
 /// Reports invalid settings, as JSON or as text.
 fn report_invalid(flags: &ArgMatches, bad: &impl Display) -> ExitCode {
     if is_json(flags) {
-        failed("config", flags, bad);
+        let _ = failed("config", flags, bad);
         return ExitCode::from(BAD_SETTINGS);
     }
     reject_settings(bad)

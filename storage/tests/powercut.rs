@@ -19,7 +19,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serverv2_storage::{
     DataDir, LogStore, PurgedPosition, RecordStore, SnapshotStore, StorageError,
 };

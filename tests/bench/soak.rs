@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use hyper::Method;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
 use harness::cluster::TestCluster;

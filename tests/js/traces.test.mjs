@@ -15,6 +15,7 @@ import { temporary } from './programs.mjs'
 import { PATIENT, startCluster, startServer } from './server.mjs'
 import { until } from './wait.mjs'
 
+// Later versions of this package no longer have a decoder for requests.
 const otlp = createRequire(import.meta.url)('@opentelemetry/otlp-transformer/build/src/generated/root.js')
 const { ExportTraceServiceRequest, ExportTraceServiceResponse } = otlp.opentelemetry.proto.collector.trace.v1
 

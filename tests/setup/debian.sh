@@ -27,7 +27,7 @@ list_missing() {
     done
 }
 
-required=(cc:build-essential node:nodejs npm "$@")
+required=(cc:build-essential "$@")
 optional=(chromium curl faketime haproxy initdb:postgresql openssl pgbouncer promtool:prometheus psql:postgresql-client
     python3 redis-server script:bsdutils shellcheck venv:python3-venv)
 if [[ ${1:-} == --list ]]; then
@@ -52,10 +52,4 @@ elif ((${#missing[@]} > 0)); then
         sed -i 's/^#\?create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
     fi
     apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
-fi
-
-node_major=$(node --version | sed 's/^v\([0-9]*\).*/\1/')
-if ((node_major < 18)); then
-    printf 'The client tests need Node 18 or newer (its built-in test runner); this one is %s.\n' "$(node --version)" >&2
-    exit 1
 fi

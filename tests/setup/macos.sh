@@ -11,4 +11,5 @@ export CARGO_TARGET_AARCH64_APPLE_DARWIN_RUSTFLAGS=-Dwarnings ZIG_GLOBAL_CACHE_D
 export CRATE_CC_NO_DEFAULTS=1 CC_aarch64_apple_darwin=$dir/cc AR_aarch64_apple_darwin='zig ar'
 printf '#!/bin/sh\nexec zig cc -target aarch64-macos -g0 -fno-sanitize=all "$@"\n' >"$dir/cc"
 chmod +x "$dir/cc"
-cargo check --locked --workspace --bin serverv2 --target aarch64-apple-darwin --target-dir "$dir-target" "${@:2}"
+# conda-forge may be some releases behind the version that the workspace requires.
+cargo check --ignore-rust-version --locked --workspace --bin serverv2 --target aarch64-apple-darwin --target-dir "$dir-target" "${@:2}"

@@ -2,6 +2,10 @@
 # The official Socket.IO client and what else of Node the tests use, exactly as tests/js/package-lock.json names it.
 set -euo pipefail
 
+if ! node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)'; then
+    printf 'The tests need Node.js 26 or newer, with npm: https://nodejs.org\n' >&2
+    exit 1
+fi
 cd "$(dirname "$0")/../js"
 lock=$(cksum <package-lock.json)
 stamp=node_modules/.lock-cksum

@@ -22,7 +22,7 @@ export async function afterBabel(source, filename, dirs) {
   if (needed.length === 0) return source
   const babel = await importPackage('@babel/core', [...dirs].reverse(), basename(filename))
   const options = { filename, cwd: dirs.at(-1), envName: 'production', caller: { name: 'serverv2', supportsStaticESM: true } }
-  const { config, babelrc } = babel.loadPartialConfig(options)
+  const { config, babelrc } = await babel.loadPartialConfigAsync(options)
   if (config || babelrc) return (await babel.transformAsync(source, options)).code
 
   const plugins = needed.map(({ name }) => {

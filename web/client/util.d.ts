@@ -39,7 +39,7 @@ export declare const wrapped: (team: any) => any;
 export declare const bareTeam: (team: unknown) => any;
 /** @param {number} ms */
 export declare const pause: (ms: number) => Promise<any>;
-/** Returns a random ID in the server's format. It comes from Web Crypto where that exists, which excludes Node 18. */
+/** Returns a random ID in the server's format. */
 export declare function randomId(): string;
 /** @param {string} playerId */
 export declare const isBot: (playerId: string) => boolean;

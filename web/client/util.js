@@ -69,10 +69,10 @@ export const bareTeam = team => wrapped(team).team ?? undefined
 /** @param {number} ms */
 export const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
 
-/** Returns a random ID in the server's format. It comes from Web Crypto where that exists, which excludes Node 18. */
+/** Returns a random ID in the server's format. */
 export function randomId() {
   const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-'
-  const bytes = globalThis.crypto?.getRandomValues(new Uint8Array(21)) ?? new Uint8Array(21).map(() => Math.random() * 256)
+  const bytes = crypto.getRandomValues(new Uint8Array(21))
   return Array.from(bytes, byte => letters[byte % letters.length]).join('')
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::{FaultOutcome, Injection};
 use crate::client::HttpRequest;

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
 use super::{Kind, Lane};

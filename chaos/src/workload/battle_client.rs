@@ -9,7 +9,7 @@ mod queue;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use serde_json::{Value, json};
 
 pub(crate) use self::battle::message_digest;

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::distr::{Alphanumeric, SampleString as _};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};

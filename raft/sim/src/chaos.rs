@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use serverv2_raft_simulated::simulation::Crash;
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
 
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serverv2_generator::{Generator, Random, builtin_pack, engine};
 use serverv2_machine::{NodeId, WallTime};
 use serverv2_raft_simulated::simulation::{self, Crash, Disk};

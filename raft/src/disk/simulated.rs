@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use openraft::storage::Snapshot as OpenraftSnapshot;
 use parking_lot::Mutex;
-use rand::Rng as _;
+use rand::RngExt as _;
 use serverv2_machine::{Records as _, Snapshot};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::sleep;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serverv2_machine::LATEST_LEVEL;
 use serverv2_raft::NodeConfig;
 use serverv2_raft::formats::PROTOCOL_MAX;

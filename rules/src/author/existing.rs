@@ -19,9 +19,9 @@ const PACKAGE: &str = r#"{
   },
   "devDependencies": {
     "esbuild": "0.28.2",
-    "postcss": "8.5.35",
+    "postcss": "8.5.36",
     "postcss-load-config": "6.0.1",
-    "sass": "1.109.0",
+    "sass": "2.3.0",
     "serverv2-boardgame-io": "file:vendor/serverv2-boardgame-io"
   }
 }

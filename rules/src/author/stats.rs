@@ -201,7 +201,7 @@ pub(super) fn print_summary(
         )?;
         writeln!(
             out,
-            "  add \"engine\": \"node-24\" to pack.json, with your major version. See docs/engines.md."
+            "  add \"engine\": \"node-26\" to pack.json, with your major version. See docs/engines.md."
         )?;
     }
     let may_have_roles = *has_hidden && pool.bundle().seats.is_some_and(|it| it.max > 2);

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use lsm_tree::{AbstractTree as _, Config, SeqNo, SequenceNumberCounter};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::tree::TABLE_BYTES;
 use super::*;

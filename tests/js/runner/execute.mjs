@@ -95,10 +95,8 @@ function withBinary(suite, binary) {
 function withSelection(suite) {
   const { file, only, skip, command } = suite
   if (!file || !(only ?? skip)) return suite
-  const names = (only ?? skip).map(name => name.replace(/[^\w ]/g, '\\$&')).join('|')
-  // Node 20 has no --test-skip-pattern, and runs every test if the pattern matches their parent `<root>`.
-  const pattern = only ? `^(${names})$` : `^(?!(<root>|${names})$)`
-  return { ...suite, command: [...command.slice(0, -1), `--test-name-pattern=${pattern}`, file] }
+  const names = (only ?? skip).map(RegExp.escape).join('|')
+  return { ...suite, command: [...command.slice(0, -1), `--test-${only ? 'name' : 'skip'}-pattern=^(${names})$`, file] }
 }
 
 /**

@@ -27,7 +27,8 @@ pub struct Validity {
 
 impl Validity {
     fn of_certificate(certificate: &CertificateDer<'_>) -> Option<Self> {
-        let validity = Certificate::from_der(certificate).ok()?.tbs_certificate.validity;
+        let validity =
+            Certificate::from_der(certificate).ok()?.tbs_certificate().validity().to_owned();
         Some(Self {
             not_before: validity.not_before.to_unix_duration().as_secs(),
             not_after: validity.not_after.to_unix_duration().as_secs(),

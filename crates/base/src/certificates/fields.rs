@@ -14,7 +14,7 @@ const SUBJECT_ALT_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.
 /// Returns the `tls-server-end-point` channel binding hash of a certificate (RFC 5929, section 4.1).
 pub fn server_end_point_hash(certificate: &[u8]) -> Option<Vec<u8>> {
     let parsed = Certificate::from_der(certificate).ok()?;
-    Some(match parsed.signature_algorithm.oid.to_string().as_str() {
+    Some(match parsed.signature_algorithm().oid.to_string().as_str() {
         // RSA and ECDSA with SHA-384, and with SHA-512.
         "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Sha384::digest(certificate).to_vec(),
         "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Sha512::digest(certificate).to_vec(),
@@ -36,13 +36,13 @@ pub fn public_key_info(certificate: &[u8]) -> Option<&[u8]> {
 
 /// Returns the subject of a certificate, for error messages.
 pub(super) fn subject(certificate: &[u8]) -> Option<String> {
-    Some(Certificate::from_der(certificate).ok()?.tbs_certificate.subject.to_string())
+    Some(Certificate::from_der(certificate).ok()?.tbs_certificate().subject().to_string())
 }
 
 /// Whether the certificate is valid at `now`, measured from the Unix epoch.
 pub(super) fn is_valid_at(certificate: &[u8], now: Duration) -> bool {
     Certificate::from_der(certificate).is_ok_and(|certificate| {
-        let validity = certificate.tbs_certificate.validity;
+        let validity = certificate.tbs_certificate().validity().to_owned();
         (validity.not_before.to_unix_duration()..=validity.not_after.to_unix_duration())
             .contains(&now)
     })
@@ -52,12 +52,12 @@ pub(super) fn is_valid_at(certificate: &[u8], now: Duration) -> bool {
 /// certificates.
 pub(super) fn common_name_matches(certificate: &[u8], host: &str) -> bool {
     let Ok(certificate) = Certificate::from_der(certificate) else { return false };
-    let body = certificate.tbs_certificate;
-    let mut extensions = body.extensions.iter().flatten();
+    let body = certificate.tbs_certificate();
+    let mut extensions = body.extensions().into_iter().flatten();
     if extensions.any(|extension| extension.extn_id == SUBJECT_ALT_NAME) {
         return false;
     }
-    let mut names = body.subject.0.iter().flat_map(|part| part.0.iter());
+    let mut names = body.subject().iter();
     names.any(|name| {
         let value = match name.value.tag() {
             _ if name.oid != COMMON_NAME => return false,

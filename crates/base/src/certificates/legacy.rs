@@ -84,8 +84,8 @@ fn first_elements<const N: usize>(bytes: &[u8], skipped: usize) -> Option<[&[u8]
 /// Whether this is a certificate of version 1.
 pub(super) fn is_version_1(certificate: &[u8]) -> bool {
     Certificate::from_der(certificate).is_ok_and(|certificate| {
-        let body = certificate.tbs_certificate;
-        body.version == Version::V1 && body.extensions.is_none()
+        let body = certificate.tbs_certificate();
+        body.version() == Version::V1 && body.extensions().is_none()
     })
 }
 
@@ -154,11 +154,12 @@ const NAME_CONSTRAINTS: &str =
 /// Checks that a certificate may issue server certificates through `depth` further intermediates.
 fn check_intermediate(der: &[u8], depth: usize, now: Duration) -> Result<(), CertificateError> {
     let malformed = |_: x509_cert::der::Error| CertificateError::BadEncoding;
-    let body = Certificate::from_der(der).map_err(malformed)?.tbs_certificate;
+    let certificate = Certificate::from_der(der).map_err(malformed)?;
+    let body = certificate.tbs_certificate();
     if !fields::is_valid_at(der, now) {
         return Err(other_error("an intermediate certificate has expired or is not yet valid"));
     }
-    for extension in body.extensions.iter().flatten() {
+    for extension in body.extensions().into_iter().flatten() {
         if extension.extn_id == NameConstraints::OID {
             return Err(other_error(NAME_CONSTRAINTS));
         }
@@ -167,9 +168,9 @@ fn check_intermediate(der: &[u8], depth: usize, now: Duration) -> Result<(), Cer
             return Err(CertificateError::UnhandledCriticalExtension);
         }
     }
-    let constraints = body.get::<BasicConstraints>().map_err(malformed)?;
-    let usage = body.get::<KeyUsage>().map_err(malformed)?;
-    let purposes = body.get::<ExtendedKeyUsage>().map_err(malformed)?;
+    let constraints = body.get_extension::<BasicConstraints>().map_err(malformed)?;
+    let usage = body.get_extension::<KeyUsage>().map_err(malformed)?;
+    let purposes = body.get_extension::<ExtendedKeyUsage>().map_err(malformed)?;
     let is_authority = constraints.is_some_and(|(_, it)| {
         it.ca && it.path_len_constraint.is_none_or(|max| depth <= usize::from(max))
     });

@@ -3,14 +3,14 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use rand::TryRngCore as _;
-use rand::rngs::OsRng;
+use rand::TryRng as _;
+use rand::rngs::SysRng;
 use serverv2_machine::NanoId;
 
 /// Returns a new, unguessable id.
 pub fn nano_id() -> NanoId {
     let mut entropy = [0; 32];
-    OsRng.try_fill_bytes(&mut entropy).expect("the operating system RNG is available");
+    SysRng.try_fill_bytes(&mut entropy).expect("the operating system RNG is available");
     NanoId::from_entropy(&entropy)
 }
 

@@ -5,7 +5,7 @@
 //! draws of later calls.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 use serverv2_machine::NanoId;
 use sha2::{Digest, Sha256};
 

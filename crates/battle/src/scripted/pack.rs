@@ -159,7 +159,7 @@ pub fn left_out(dir: &Path) -> Vec<String> {
     }
     let is_quickjs = manifest.engine.as_str().is_some_and(|it| it.eq_ignore_ascii_case("quickjs"));
     if !manifest.engine.is_null() && !is_quickjs && nodejs_major(&manifest.engine).is_none() {
-        let form = r#""engine" must be "quickjs", or a major version of Node.js like "node-24""#;
+        let form = r#""engine" must be "quickjs", or a major version of Node.js like "node-26""#;
         lines.push(format!("{}: the rules run in QuickJS, because {form}", manifest::FILE));
     }
     let (Some(name), Some(_)) = (manifest.assets.as_str(), &manifest.look) else {

@@ -1,8 +1,9 @@
 //! Verification codes, and the keyed hashes that represent them in the Raft log.
 
 use hmac::{Hmac, KeyInit, Mac};
-use rand::rngs::OsRng;
-use rand::{Rng, TryRngCore};
+use rand::RngExt;
+use rand::rand_core::UnwrapErr;
+use rand::rngs::SysRng;
 use serverv2_config::Secret;
 use serverv2_machine::{CodeHash, Email, PlayerId, Purpose, SecretId};
 use sha2::Sha256;
@@ -62,7 +63,7 @@ impl CodeKey {
 
 /// Generates a cryptographically random code.
 pub fn generate_code() -> String {
-    OsRng.unwrap_err().random_range(CODES).to_string()
+    UnwrapErr(SysRng).random_range(CODES).to_string()
 }
 
 fn new_hmac(key: &[u8]) -> Hmac<Sha256> {

@@ -84,7 +84,7 @@ mod tests {
         // The well-known JWT example.
         let message = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJzdWIiOiIxMjM0NTY3ODkwIiwibmFtZSI6Ikpv\
                        aG4gRG9lIiwiaWF0IjoxNTE2MjM5MDIyfQ";
-        let key = EncodingKey::from_secret(b"your-256-bit-secret");
+        let key = EncodingKey::from_secret(b"your-256-bit-secret").unwrap();
         let signed = jsonwebtoken::crypto::sign(message.as_bytes(), &key, Algorithm::HS256);
         assert_eq!(signed.unwrap(), "SflKxwRJSMeKKF2QT4fwpMeJf36POk6yJV_adQssw5c");
         for other in [Algorithm::HS512, Algorithm::RS256, Algorithm::EdDSA] {

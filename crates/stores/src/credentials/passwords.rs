@@ -1,7 +1,7 @@
 //! Hashing of private room passwords for the Raft log. Each password has its own salt, and the key is kept outside the
 //! state machine, so a backup reveals no passwords.
 
-use rand::RngCore;
+use rand::Rng;
 use serverv2_machine::{CodeHash, HashedPassword};
 
 use super::codes::CodeKey;

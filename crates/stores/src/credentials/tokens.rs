@@ -104,15 +104,18 @@ impl TokenKeys {
     /// Creates keys that sign with `secret`. Tokens signed with `others` are also accepted, so that the secret can be
     /// rotated without logging players out.
     pub fn new<'a>(secret: &'a Secret, others: impl IntoIterator<Item = &'a Secret>) -> Self {
+        const NOT_EMPTY: &str = "the settings and the secret's file refuse an empty secret";
         crypto::install();
-        let key = |secret: &Secret| DecodingKey::from_secret(secret.reveal().as_bytes());
+        let key = |secret: &Secret| {
+            DecodingKey::from_secret(secret.reveal().as_bytes()).expect(NOT_EMPTY)
+        };
         let mut validation = Validation::new(Algorithm::HS256);
         // Expiry is checked below, against a time that tests can control. Other standard claims are irrelevant here.
         validation.validate_exp = false;
         validation.validate_aud = false;
         validation.required_spec_claims.clear();
         Self {
-            signing: EncodingKey::from_secret(secret.reveal().as_bytes()),
+            signing: EncodingKey::from_secret(secret.reveal().as_bytes()).expect(NOT_EMPTY),
             accepted: [secret].into_iter().chain(others).map(key).collect(),
             validation,
         }

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use rand::Rng;
+use rand::RngExt;
 use redis::{ConnectionAddr, RedisResult, cmd};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use nfq::{Queue, Verdict};
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::namespaces::{NetNamespace, number};
 use crate::cluster::host::{Host, run, tool};

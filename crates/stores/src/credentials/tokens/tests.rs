@@ -18,7 +18,7 @@ fn token(secret: &str, header: &Value, claims: &Value) -> String {
     crypto::install();
     let part = |value: &Value| base64url(value.to_string().as_bytes());
     let message = format!("{}.{}", part(header), part(claims));
-    let key = EncodingKey::from_secret(secret.as_bytes());
+    let key = EncodingKey::from_secret(secret.as_bytes()).unwrap();
     let signature = jsonwebtoken::crypto::sign(message.as_bytes(), &key, Algorithm::HS256).unwrap();
     format!("{message}.{signature}")
 }
