@@ -96,12 +96,16 @@ impl Draw<'_> {
     pub(crate) fn open_session(&self, player: PlayerId) -> OpenSession {
         // Truncation must not split a character of two bytes.
         let long = format!("x{}", "\u{e9}".repeat(ADDRESS_LEN_MAX));
+        let expiry = WallTime(self.machine.last_at().0.saturating_add(self.ms()));
         OpenSession {
             session: self.any_session_of(player),
             socket: id(self.of(["k0", "k1", "k2"])),
             address: self.or_wrong(self.of(["10.0.0.0", "10.0.0.0", "10.0.0.1"]), &long).into(),
             client_chose_id: !self.one_in(3),
             authenticated: !self.one_in(6),
+            token_expires: Added(
+                (self.machine.has_witnesses() && self.one_in(2)).then_some(expiry),
+            ),
         }
     }
 

@@ -347,6 +347,7 @@ impl Service {
             address: "".into(),
             client_chose_id: false,
             authenticated: true,
+            token_expires: Default::default(),
         };
         propose(&self.cluster, self.accounts.open_session_command(open, &account)).await
     }

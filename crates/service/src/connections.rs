@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_machine::limits::NODE_LOSS_GRACE_MIN_MS;
-use serverv2_machine::{Added, CloseSession, OpenSession, Player, Rejection};
+use serverv2_machine::{Added, CloseSession, OpenSession, Player, Rejection, WallTime};
 use serverv2_raft::{ProposeError, QUORUM_SILENCE_MAX, log_limited, next_poll};
 use tokio::sync::watch;
 use tracing::{debug, warn};
@@ -131,12 +131,15 @@ impl Service {
         socket: &Arc<dyn Socket>,
         account: &Player,
     ) -> Result<(), OpenError> {
+        let has_witnesses = self.cluster.read(|machine, _| machine.has_witnesses()).value;
+        let token = socket.token.filter(|_| has_witnesses && socket.secret.is_none());
         let open = OpenSession {
             session: socket.session.clone(),
             socket: socket.id.clone(),
             address: socket.address.clone(),
             client_chose_id: socket.client_chose_id,
             authenticated: socket.is_proven(),
+            token_expires: Added(token.map(|it| WallTime(it.expires_ms))),
         };
         let command = self.accounts.open_session_command(open, account);
         let tries = tokio::time::timeout(OPEN_TIMEOUT, async {

@@ -3,8 +3,9 @@
 use std::sync::Weak;
 use std::time::Duration;
 
+use serverv2_base::system::random;
 use serverv2_machine::limits::SERVING_INTERVAL_MS;
-use serverv2_machine::{HoldAbsentSeats, Serving};
+use serverv2_machine::{HoldAbsentSeats, Serving, WallTime};
 use serverv2_raft::next_poll;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -40,8 +41,9 @@ pub(crate) async fn hold_absent_seats(service: Weak<Service>, delivered: watch::
         next_poll(INTERVAL).await;
         let Some(service) = service.upgrade() else { return };
         let Service { cluster, accounts, .. } = &*service;
-        let absent =
-            cluster.read(|it, _| it.absent_player(cluster.node()).filter(|_| it.has_witnesses()));
+        let now = WallTime(random::wall_ms());
+        let absent = cluster
+            .read(|it, _| it.absent_player(cluster.node(), now).filter(|_| it.has_witnesses()));
         let Some(player) = absent.value else { continue };
         let limit = Duration::from_millis(LOOKUP_TIMEOUT_MS.into());
         if !matches!(timeout(limit, accounts.player(player)).await, Ok(Ok(_)))

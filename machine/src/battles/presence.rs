@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use super::input::{Grace, LeaveReason};
 use super::rooms::Room;
-use crate::clock::LogTime;
+use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
 use crate::due::Due;
 use crate::effect::Effect;
@@ -66,8 +66,8 @@ pub(crate) struct LostSeat {
     siblings: BTreeSet<SessionId>,
     /// The last socket of the lost session.
     socket: Added<Option<SocketId>, LOST_SOCKET_LEVEL>,
-    /// Whether it was authenticated, so that its player can return while the accounts cannot be read.
-    pub(crate) has_proof: Added<bool, DEFAULTS_LEVEL>,
+    /// Until when its token or secret id lets the player return while the accounts cannot be read.
+    proven_until: Added<Option<WallTime>, DEFAULTS_LEVEL>,
 }
 
 impl Presence {
@@ -79,7 +79,7 @@ impl Presence {
             address: "".into(),
             siblings,
             socket,
-            has_proof: Added(false),
+            proven_until: Added(None),
         })
     }
 }
@@ -113,6 +113,11 @@ impl Room {
 }
 
 impl LostSeat {
+    /// Returns whether the player can return only if their account can be read.
+    pub(crate) fn needs_account(&self, now: WallTime) -> bool {
+        self.proven_until.is_none_or(|until| until <= now)
+    }
+
     fn is_sibling(&self, key: &SessionKey) -> bool {
         self.siblings.contains(&key.session)
     }
@@ -159,13 +164,14 @@ impl Machine {
         };
         let deadline = ctx.now.plus_ms(grace_ms);
         let socket = Added((self.level >= LOST_SOCKET_LEVEL).then(|| closed.socket.clone()));
-        let has_proof = Added::at_level(self.level, closed.authenticated);
+        let proven_until =
+            closed.authenticated.then(|| closed.token_expires.unwrap_or(WallTime(u64::MAX)));
         let lost = LostSeat {
             deadline,
             address: Arc::clone(&closed.address),
             siblings,
             socket,
-            has_proof,
+            proven_until: Added::at_level(self.level, proven_until),
         };
         room.seat_mut(seat).presence = Presence::LostSeat(lost);
         let others = room.other_sessions(seat);

@@ -15,7 +15,7 @@ use super::presence::Presence;
 use super::rooms::Room;
 use crate::CorrespondenceView;
 use crate::applied::Done;
-use crate::clock::LogTime;
+use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
 use crate::commands::CommandHandler;
 use crate::due::Due;
@@ -141,7 +141,7 @@ impl fmt::Display for AwaitOwner {
 }
 
 /// Holds the clocks and grace periods of the absent players in the proposing node's live battles, because it cannot read
-/// the accounts. Those with a token or a secret id can return anyway. A battle in which nobody has chosen for
+/// the accounts. Those with a valid token or a secret id can return anyway. A battle in which nobody has chosen for
 /// [`OUTAGE_MAX_MS`] of such a hold is aborted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldAbsentSeats {
@@ -155,7 +155,7 @@ impl CommandHandler for HoldAbsentSeats {
     const LEVEL: u32 = DEFAULTS_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let seats: Vec<_> = machine.absent_seats(ctx.request.node).collect();
+        let seats: Vec<_> = machine.absent_seats(ctx.request.node, ctx.wall).collect();
         for (id, seat) in seats {
             let Some(room) = machine.rooms.edit(id).filter(|it| it.is_live()) else { continue };
             let hold = room.hold(seat, ctx.now);
@@ -238,17 +238,18 @@ impl Machine {
                 || rooms.any(|(_, room)| room.seats.iter().any(|it| is_here(&it.session))))
     }
 
-    fn absent_seats(&self, node: NodeId) -> impl Iterator<Item = (RoomId, Seat)> {
-        self.coordinated_rooms(node).flat_map(|(id, room)| {
+    fn absent_seats(&self, node: NodeId, now: WallTime) -> impl Iterator<Item = (RoomId, Seat)> {
+        self.coordinated_rooms(node).flat_map(move |(id, room)| {
+            let seats = room.seats.entries();
             let seats =
-                room.seats.entries().filter(|(_, it)| it.lost().is_some_and(|it| !*it.has_proof));
+                seats.filter(move |(_, it)| it.lost().is_some_and(|it| it.needs_account(now)));
             seats.map(move |(seat, _)| (id, seat))
         })
     }
 
     /// Returns a player for whom one of the live battles that a node coordinates waits, and who needs their account.
-    pub fn absent_player(&self, node: NodeId) -> Option<PlayerId> {
-        let players = self.absent_seats(node);
+    pub fn absent_player(&self, node: NodeId, now: WallTime) -> Option<PlayerId> {
+        let players = self.absent_seats(node, now);
         let mut players =
             players.filter_map(|(id, at)| Some(self.rooms.get(id)?.seat(at).session.player));
         players.find(|it| !it.is_bot())

@@ -12,6 +12,7 @@ use crate::applied::{Done, Ended, Opened};
 use crate::bans::BansView;
 use crate::battles::input::LeaveReason;
 use crate::battles::witnesses::WitnessLoss;
+use crate::clock::WallTime;
 use crate::codec::Added;
 use crate::commands::{AccountRequirement, CommandHandler};
 use crate::effect::Effect;
@@ -36,6 +37,8 @@ pub struct OpenSession {
     pub client_chose_id: bool,
     /// Whether the player authenticated with a token or a secret id.
     pub authenticated: bool,
+    /// When the token expires, if that is the player's only proof.
+    pub token_expires: Added<Option<WallTime>, DEFAULTS_LEVEL>,
 }
 
 impl CommandHandler for OpenSession {
@@ -95,6 +98,7 @@ impl OpenSession {
             authenticated: self.authenticated,
             opened: before.as_ref().map_or(ctx.wall, |before| before.opened),
             name,
+            token_expires: self.token_expires,
         };
         machine.sessions.open(&self.session, session.clone())?;
         visits::record(ctx.records, self.session.player, ctx.now);

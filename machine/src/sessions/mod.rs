@@ -23,9 +23,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::battles::witnesses::WitnessLoss;
 use crate::clock::WallTime;
+use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{NodeId, PlayerId, SessionId, SessionKey, SocketId};
-use crate::levels::SOCKETS_LEVEL;
+use crate::levels::{DEFAULTS_LEVEL, SOCKETS_LEVEL};
 use crate::limits::{OLDER_SOCKETS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX};
 use crate::ord_map::Retain as _;
 use crate::rejection::Rejection;
@@ -58,6 +59,8 @@ pub(crate) struct Session {
     pub(crate) opened: WallTime,
     /// The player's display name, if their account is in an external database.
     pub(crate) name: Option<Arc<str>>,
+    /// When the token expires, if that is the player's only proof.
+    pub(crate) token_expires: Added<Option<WallTime>, DEFAULTS_LEVEL>,
 }
 
 impl Sessions {

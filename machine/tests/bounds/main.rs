@@ -87,6 +87,7 @@ impl Fixture {
                 address: "home".into(),
                 client_chose_id: true,
                 authenticated: false,
+                token_expires: Default::default(),
             });
         }
         keys

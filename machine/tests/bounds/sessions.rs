@@ -14,6 +14,7 @@ fn open(key: &SessionKey) -> OpenSession {
         address: "home".into(),
         client_chose_id: true,
         authenticated: false,
+        token_expires: Default::default(),
     }
 }
 

@@ -60,6 +60,7 @@ pub(crate) fn state_with_held_ticket() -> (Machine, MemoryRecords) {
             address: "192.0.2.7".into(),
             client_chose_id: true,
             authenticated: false,
+            token_expires: Default::default(),
         };
         let create = CreatePlayer { player: player(name), name: name.into() };
         commands.extend([create.into(), open.into(), join(name, pack, choice)]);

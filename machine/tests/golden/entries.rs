@@ -51,6 +51,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
                 address: "192.0.2.7".into(),
                 client_chose_id: true,
                 authenticated: false,
+                token_expires: Default::default(),
             }
             .into(),
         ),
@@ -145,6 +146,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
                     address: "192.0.2.7".into(),
                     client_chose_id: false,
                     authenticated: true,
+                    token_expires: Default::default(),
                 },
                 name: "Änn".into(),
             }

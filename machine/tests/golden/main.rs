@@ -208,7 +208,17 @@ fn scripted_state_with(
         let (session, socket) = (session(name, "1"), format!("{name}-1").parse().unwrap());
         let (client_chose_id, authenticated) = (true, false);
         let address = "192.0.2.7".into();
-        apply(OpenSession { session, socket, address, client_chose_id, authenticated }.into());
+        apply(
+            OpenSession {
+                session,
+                socket,
+                address,
+                client_chose_id,
+                authenticated,
+                token_expires: Default::default(),
+            }
+            .into(),
+        );
     }
     for name in ["ann", "bob"] {
         let (session, socket) = (session(name, "1"), format!("{name}-1").parse().unwrap());
@@ -231,7 +241,15 @@ fn state_with_two_sockets() -> (Machine, MemoryRecords) {
     let open = |socket: &str| -> Command {
         let (session, socket) = (session("ann", "1"), socket.parse().unwrap());
         let address = "192.0.2.7".into();
-        OpenSession { session, socket, address, client_chose_id: true, authenticated: false }.into()
+        OpenSession {
+            session,
+            socket,
+            address,
+            client_chose_id: true,
+            authenticated: false,
+            token_expires: Default::default(),
+        }
+        .into()
     };
     let commands: [Command; 5] = [
         NodeUp { packs: Vec::new(), level: 3, grace_ms: 0 }.into(),
@@ -306,6 +324,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
             address: "192.0.2.7".into(),
             client_chose_id: true,
             authenticated: false,
+            token_expires: Default::default(),
         };
         apply(node, None, open.into());
     }

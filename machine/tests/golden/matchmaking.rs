@@ -155,6 +155,7 @@ impl World {
             address: "192.0.2.7".into(),
             client_chose_id: true,
             authenticated: false,
+            token_expires: Default::default(),
         });
     }
 

@@ -68,6 +68,7 @@ pub(crate) fn state_with_idle_game() -> (Machine, MemoryRecords) {
             address: "192.0.2.7".into(),
             client_chose_id: true,
             authenticated: true,
+            token_expires: Default::default(),
         };
         let create = CreatePlayer { player: player(name), name: name.into() };
         commands.extend([create.into(), open.into(), post(name, WantedOpponent::Anyone)]);

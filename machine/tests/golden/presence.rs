@@ -96,6 +96,7 @@ fn connect(name: &str) -> [Command; 2] {
         address: "192.0.2.7".into(),
         client_chose_id: true,
         authenticated: false,
+        token_expires: Default::default(),
     };
     [CreatePlayer { player: player(name), name: name.into() }.into(), open.into()]
 }

@@ -175,6 +175,7 @@ impl World {
         Ok(match name {
             "open" => {
                 let address = args.take_key("from").unwrap_or("default").into();
+                let expires = args.take_key("expires").map(number::<u64>).transpose()?;
                 let flags: Vec<&str> = std::iter::from_fn(|| args.next_pos()).collect();
                 OpenSession {
                     session,
@@ -182,6 +183,7 @@ impl World {
                     address,
                     client_chose_id: !flags.contains(&"made-up"),
                     authenticated: flags.contains(&"token"),
+                    token_expires: Added(expires.map(|ms| WallTime(self.wall().0 + ms))),
                 }
                 .into()
             }

@@ -34,6 +34,7 @@ impl World {
                     address: "default".into(),
                     client_chose_id: true,
                     authenticated: false,
+                    token_expires: Default::default(),
                 };
                 OpenExternalSession { open, name: positional(args)?.into() }.into()
             }

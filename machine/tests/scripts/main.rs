@@ -25,6 +25,7 @@
 //! | `outside`, `elsewhere` | in the external database |
 //! | `keep-ratings`, `unkept` | marks ratings as written to that database; ratings that are not written yet |
 //! | `create-holder` | creates a guest with tokens |
+//! | `expires=MS` | the time that the token of `open` has left |
 //! | `made-up` | the server generated the session id |
 //! | `forge` | sends an input that players may not send |
 //! | `board` | leaderboard |

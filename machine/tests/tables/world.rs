@@ -134,6 +134,7 @@ impl World {
             address,
             client_chose_id: true,
             authenticated: true,
+            token_expires: Default::default(),
         })
     }
 

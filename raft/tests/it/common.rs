@@ -59,6 +59,7 @@ pub(crate) fn connect(number: u8) -> OpenSession {
         address: "127.0.0.1".into(),
         client_chose_id: true,
         authenticated: false,
+        token_expires: Default::default(),
     }
 }
 

@@ -307,6 +307,7 @@ async fn create_replicated_battle(
             address: "::1".into(),
             client_chose_id: true,
             authenticated: false,
+            token_expires: Default::default(),
         };
         cluster.propose(open, None).await.unwrap();
         cluster.propose(JoinQueue { session, socket, team, clocks }, None).await.unwrap();

@@ -93,6 +93,7 @@ fn open(name: &str) -> OpenSession {
         address: "192.0.2.7".into(),
         client_chose_id: true,
         authenticated: true,
+        token_expires: Default::default(),
     }
 }
 

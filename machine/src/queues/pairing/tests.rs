@@ -23,6 +23,7 @@ fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Optio
         authenticated: false,
         opened: WallTime(0),
         name: None,
+        token_expires: Default::default(),
     };
     machine.sessions.open(&session, connected).unwrap();
     let ticket = Ticket {

@@ -59,6 +59,7 @@ impl RestTestNode {
                 address,
                 client_chose_id: true,
                 authenticated: true,
+                token_expires: Default::default(),
             };
             cluster.propose(open, None).await.unwrap();
         }
