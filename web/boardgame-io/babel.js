@@ -20,7 +20,8 @@ const PLUGINS = [
 export async function afterBabel(source, filename, dirs) {
   const needed = PLUGINS.filter(({ use }) => use.test(source))
   if (needed.length === 0) return source
-  const babel = await importPackage('@babel/core', [...dirs].reverse(), basename(filename))
+  // styled-jsx refuses Babel 8.
+  const babel = await importPackage('@babel/core', [...dirs].reverse(), basename(filename), '@babel/core@7')
   const options = { filename, cwd: dirs.at(-1), envName: 'production', caller: { name: 'serverv2', supportsStaticESM: true } }
   const { config, babelrc } = await babel.loadPartialConfigAsync(options)
   if (config || babelrc) return (await babel.transformAsync(source, options)).code

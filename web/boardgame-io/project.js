@@ -53,10 +53,16 @@ export function findPackage(name, dirs) {
   return undefined
 }
 
-/** @param {string} name @param {string[]} dirs @param {string} purpose Completes "… needs it". @returns {Promise<any>} */
-export async function importPackage(name, dirs, purpose) {
+/**
+ * @param {string} name
+ * @param {string[]} dirs
+ * @param {string} purpose Completes "… needs it".
+ * @param {string} spec What to install if it is missing.
+ * @returns {Promise<any>}
+ */
+export async function importPackage(name, dirs, purpose, spec = name) {
   const path = findPackage(name, dirs)
-  if (!path) throw new Error(`${purpose} needs the package ${name}: run \`npm install --save-dev ${name}\` in ${dirs[0]}`)
+  if (!path) throw new Error(`${purpose} needs the package ${name}: run \`npm install --save-dev ${spec}\` in ${dirs[0]}`)
   const module = await import(pathToFileURL(path).href)
   return module.default ?? module
 }
