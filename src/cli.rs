@@ -257,9 +257,7 @@ fn with_settings(mode: Mode, command: Command) -> Command {
             .help(setting.summary())
             .long_help(setting.long_help(mode))
             .hide_short_help(!COMMON_SETTINGS.contains(&setting.name))
-            .help_heading(
-                Some(setting.section).filter(|_| !COMMON_SETTINGS.contains(&setting.name)),
-            );
+            .help_heading((!COMMON_SETTINGS.contains(&setting.name)).then_some(setting.section));
         let flag = match setting.short {
             Some(letter) => flag.short(letter),
             None => flag,

@@ -173,7 +173,7 @@ pub(crate) fn start(
     for number in 0..mix.players {
         let npm_client = npm_client.filter(|_| number < mix.official_clients).cloned();
         let is_newer_client = number % NEWER_CLIENT_EVERY == 1 && is_built_in_game;
-        let rule_set = Some(CASUAL).filter(|_| is_newer_client);
+        let rule_set = is_newer_client.then_some(CASUAL);
         let client = TestClient { npm_client, rule_set, ..TestClient::new(context, 100 + number) };
         actors.spawn(battle_client::run(client, behaviour));
     }

@@ -152,7 +152,7 @@ impl Draw<'_> {
         let session = self.free_session()?;
         let player = self.or_wrong(session.player, self.player());
         let (room, _) = self.pick(CorrespondenceView::new(self.records).of_player(player))?;
-        Some(OpenCorrespondence { room, session: Some(session).filter(|_| !self.one_in(5)) })
+        Some(OpenCorrespondence { room, session: (!self.one_in(5)).then_some(session) })
     }
 
     pub(crate) fn record_turn(&self) -> Option<RecordTurn> {

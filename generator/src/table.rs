@@ -164,7 +164,7 @@ table! { |d|
         2 SaveCheckpoint = d.after().map(|(room, after)| SaveCheckpoint { room, after, bytes: d.blob() })?;
         3 PauseClocks = d.seat().map(|(room, seat, _)| PauseClocks { room, seat, ms: d.ms() as u32 })?;
         2 RecordRoundTrip = d.seat().map(|(room, seat, _)| RecordRoundTrip { room, seat, ms: d.ms() as u16 })?;
-        3 Spectate { session: d.free_session()?, room: Some(d.after()?.0).filter(|_| !d.one_in(4)) };
+        3 Spectate { session: d.free_session()?, room: d.after().map(|(room, ..)| (!d.one_in(4)).then_some(room))? };
     }
     Correspondence {
         7 PostTicket = d.post_ticket()?;

@@ -214,7 +214,7 @@ fn child_that_writes_until_it_is_killed() {
     }
     let first = log.range().end.max(log.purged().map_or(0, |purged| purged.index + 1));
     let mut position = records.active().position();
-    for index in first.. {
+    for index in first..u64::MAX {
         let (entry_done, until_entry) = waiter();
         let (vote_done, until_vote) = waiter();
         if index % 4 == 1 {

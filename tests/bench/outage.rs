@@ -182,7 +182,7 @@ async fn main() -> ExitCode {
 /// Plays successive battles between two players on two nodes.
 async fn fight(nodes: &[Server], at: usize, queue: &PairGate, recorder: &Arc<Recorder>) {
     let addresses = [0, 1].map(|further| nodes[(at + further) % nodes.len()].address());
-    for attempt in 0.. {
+    for attempt in 0..usize::MAX {
         let mut rng = StdRng::seed_from_u64((at + 1_000 * attempt) as u64);
         // Start again with new players after a loss, which has already been recorded.
         let Err(Lost) = play_until_lost(addresses, queue, &mut rng, recorder).await;

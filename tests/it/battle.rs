@@ -1,7 +1,5 @@
 //! Battles as seen by two clients, from the match to `roomClosed` (rows 13 to 20 and 22).
 
-#![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
-
 use serde_json::{Value, json};
 
 use crate::harness::battle::messages;

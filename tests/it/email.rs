@@ -1,8 +1,6 @@
 //! Email flows (docs/protocol §1.7 and 9). Codes are delivered through a real SMTP relay, and their effects apply on
 //! every node.
 
-#![expect(clippy::unwrap_used, reason = "a panic is an acceptable way for a test to fail")]
-
 use hyper::StatusCode;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;

@@ -1,8 +1,6 @@
 //! Validates real responses against the OpenAPI document: every documented route, with every key and error code that it
 //! returns.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
-
 mod backend;
 mod bans;
 mod document;

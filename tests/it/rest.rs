@@ -1,7 +1,5 @@
 //! The REST API as clients use it: guests, names, CORS and responses to invalid requests (docs/protocol §1).
 
-#![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
-
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 

@@ -1,7 +1,5 @@
 //! Tokens from a client's point of view: at the handshake, on the auth routes, and after revocation (rows 2, 3, 4, 6).
 
-#![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
-
 use hyper::Method;
 use serde_json::{Value, json};
 

@@ -83,7 +83,7 @@ impl BattleStatus {
     fn of(replica: &Replica) -> Self {
         let seats = replica.setup().players.map_seats(|seat| match replica.ready_deadline() {
             Some(deadline) => {
-                (!replica.is_ready(seat), Some(deadline).filter(|_| !replica.is_ready(seat)))
+                (!replica.is_ready(seat), (!replica.is_ready(seat)).then_some(deadline))
             }
             None => (replica.progress().pending.contains(&seat), replica.battle().deadline(seat)),
         });

@@ -265,7 +265,7 @@ impl Service {
             return admitted.ok_or(Error::CannotWatch)?.await.map_err(|_| Error::CannotWatch);
         };
         socket.check_seats(seats).map_err(Error::CannotShow)?;
-        if !self.record_spectating(req, Some(room).filter(|_| !view.is_private)).await {
+        if !self.record_spectating(req, (!view.is_private).then_some(room)).await {
             return Err(Error::Unavailable);
         }
         if let Some(admitted) = self.spectators.start(socket, room)

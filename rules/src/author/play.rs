@@ -207,7 +207,7 @@ impl FuzzPolicy {
     /// Picks among the optional choices or among the others. A player who finds no valid value for a form runs out of
     /// time.
     fn step_among(&mut self, battle: &mut LocalBattle, optional: bool) -> Option<Step> {
-        let bias = Some(self.bias).filter(|_| battle.record().steps.len() < BIASED_STEPS_MAX);
+        let bias = (battle.record().steps.len() < BIASED_STEPS_MAX).then_some(self.bias);
         let leavers = battle.record().leavers(usize::MAX);
         let (seat, mut action) = action(
             (battle.offers(), &leavers),

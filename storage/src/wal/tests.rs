@@ -70,7 +70,7 @@ fn segments_are_reused_and_stale_bytes_are_ignored() {
         wal = Wal::open(&ready).unwrap();
         let kept = wal.reader.range();
         assert_eq!(kept, next.saturating_sub(44)..next, "run {run}");
-        assert!(kept.clone().all(|index| wal.reader.entry(index).unwrap() == entry(index)));
+        assert!(kept.into_iter().all(|index| wal.reader.entry(index).unwrap() == entry(index)));
     }
     let files = fs::read_dir(wal.reader.segments.dir()).unwrap().count();
     assert!(files <= 7 + 5, "{files} files for 900 kB, at 256 kB per segment");

@@ -142,9 +142,12 @@ async fn play(side: &ComparedServer, pairs: usize, span: Duration) -> (WindowSta
     let queue = PairGate::new(Duration::from_millis(TURN_MS / pairs as u64));
     let stop = AtomicBool::new(false);
     let players = side.players(2 * pairs).await;
-    let fights = players.chunks_exact(2).enumerate().map(|(at, both)| {
-        fight(side, at, [both[0].clone(), both[1].clone()], &queue, &book, &stop)
-    });
+    let fights = players
+        .as_chunks::<2>()
+        .0
+        .iter()
+        .enumerate()
+        .map(|(at, both)| fight(side, at, both.clone(), &queue, &book, &stop));
     let measured = async {
         let started_at = Instant::now();
         while book.matches() < pairs as u64 && started_at.elapsed() < MATCHING_TIMEOUT {

@@ -79,7 +79,7 @@ async fn roam(
     stats: Arc<PlayStats>,
     connections: Arc<AtomicU64>,
 ) {
-    for index in player_index.. {
+    for index in player_index..usize::MAX {
         let address = *addresses.0[index % addresses.0.len()].lock();
         if let Some(address) = address
             && let Ok(mut player) =

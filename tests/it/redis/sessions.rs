@@ -1,8 +1,6 @@
 //! Logins in Redis, as another service reads them: up to five per player, with or without tokens, and restored after
 //! data loss.
 
-#![expect(clippy::unwrap_used, reason = "a panic is an acceptable way for a test to fail")]
-
 use std::collections::BTreeMap;
 
 use hyper::Method;

@@ -29,9 +29,9 @@ pub(super) struct UnsyncedWrite {
 pub(super) fn unsynced(image: &Path, dir: &Path) -> io::Result<Vec<UnsyncedWrite>> {
     let order = fs::read(image.join("writes").join("order"))?;
     let mut pending: Vec<[u64; 3]> = Vec::new();
-    for record in order.chunks_exact(RECORD_BYTES) {
-        let mut numbers = record.chunks_exact(8).map(|it| it.try_into().map(u64::from_ne_bytes));
-        let mut number = || numbers.next().and_then(Result::ok).unwrap_or_default();
+    for record in order.as_chunks::<RECORD_BYTES>().0 {
+        let mut numbers = record.as_chunks().0.iter().copied().map(u64::from_ne_bytes);
+        let mut number = || numbers.next().unwrap_or_default();
         let (inode, offset, length) = (number(), number(), number());
         if length == 0 {
             pending.retain(|[file_inode, ..]| *file_inode != inode);

@@ -205,7 +205,7 @@ impl Witness {
         let left_ms = |it: &Stopwatch| match it.left_ms(now)? {
             0 => None,
             ms if it.is_waiting() => Some(ms.min(POLL_INTERVAL.as_millis().try_into().ok()?)),
-            ms => Some(ms).filter(|_| !room.is_correspondence),
+            ms => (!room.is_correspondence).then_some(ms),
         };
         Some(Duration::from_millis(room.seats.iter().filter_map(left_ms).max().unwrap_or(0)))
     }

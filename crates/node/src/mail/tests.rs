@@ -33,7 +33,7 @@ async fn relay(behaviour: RelayBehaviour) -> (SocketAddr, JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let task = tokio::spawn(async move {
-        for attempt in 0.. {
+        for attempt in 0..usize::MAX {
             let (mut stream, _) = listener.accept().await.unwrap();
             tokio::spawn(async move {
                 let (read, mut write) = stream.split();
