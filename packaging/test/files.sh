@@ -100,7 +100,7 @@ image_with_nodejs() {
     local image root=$work/nodejs name
     image=$(docker load --input "$made"/serverv2-*-"$(uname -m)"-image.tar | sed 's/^Loaded image: //')
     install -D "$(command -v node)" "$root/usr/local/bin/node"
-    tar -c /usr/lib/*-linux-gnu/libstdc++.so.6* | tar -x -C "$root"
+    tar -c /usr/lib/*-linux-gnu/{libstdc++.so.6,libatomic.so.1}* | tar -x -C "$root"
     tar -C "$root" -c . | docker import - nodejs
     for name in node node-next; do
         DOCKER_BUILDKIT=0 docker build --file packaging/Dockerfile.nodejs --tag "with-$name" --build-arg SERVERV2_IMAGE="$image" \
