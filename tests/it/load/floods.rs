@@ -134,7 +134,8 @@ async fn accounts(server: &Server) {
     let round = || async {
         guest(server).await;
         let response = Http::new(server, Method::PUT, path).json(&rename).send().await;
-        assert_eq!(response.status, 200);
+        // A saturated node may ask the flooder to try again.
+        assert!(matches!(response.status.as_u16(), 200 | 503), "{response:?}");
     };
     for _ in 0..10 {
         join_all((0..8).map(|_| round())).await;
