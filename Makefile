@@ -126,9 +126,10 @@ fuzz: ## Fuzz all parsers in parallel for FOR=60 seconds (or 10m, 1h). AREAS="pe
 abuse: ## 200 battles beside 2,000 hostile sockets; fails if honest players are affected. Set ABUSE to change the load.
 	cargo bench --locked --bench abuse -- $(ABUSE)
 
-bench: ## Compare the server and the rules interpreter with Node, or with the build AGAINST=…. BENCH=once is shorter.
+bench: ## Compare the server with hand-written ones, or with the build AGAINST=…. BENCH=once is shorter.
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
+	$(if $(AGAINST),,bash tests/setup/node.sh tests/bench/rivals && $(WITH_RELEASE) node tests/bench/rivals.mjs)
 	$(if $(AGAINST),,cargo bench --locked --bench compare -- $(BENCH))
 	$(WITH_RELEASE) node tests/bench/$(if $(AGAINST),followers.mjs "$(AGAINST)" $(BENCH),scaling.mjs pack --engines=quickjs)
 	$(if $(AGAINST),,$(WITH_RELEASE) node tests/bench/seats.mjs)

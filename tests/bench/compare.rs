@@ -3,9 +3,8 @@
 //!
 //! Run it with `make bench`, or select servers and loads with `cargo bench --bench compare -- ours lock choices`.
 //!
-//! * The servers are `ours`, `durable`, `lock` and `lua`. `durable` is the like-for-like peer (`tests/js/durable.mjs`).
-//!   The other two keep nothing on disk and only relay messages (`tests/js/plain.mjs`); they guard their queue with a
-//!   lock or a Lua script.
+//! * The servers are `ours`, `lock` and `lua`. The last two keep nothing on disk and only relay messages
+//!   (`tests/js/plain.mjs`); they guard their queue with a lock or a Lua script. `rivals.mjs` has durable ones.
 //! * The loads are `matches` and `choices`.
 //! * `once` runs one round instead of three.
 //! * `SERVERV2_BIN` names another build of the server.

@@ -24,9 +24,9 @@ export async function startRedis(configuration = 'save ""', ...flags) {
 
 /**
  * Starts a database that has had its first start. Nodes use the role of docs/database.md, and `sql` runs as the owner.
- * @param {{ isEmpty?: boolean }} [options] An empty one has no tables, and nodes connect as its owner.
+ * @param {{ isEmpty?: boolean, syncs?: boolean }} [options] An empty one has no tables, and nodes connect as its owner.
  */
-export async function startPostgres({ isEmpty = false } = {}) {
+export async function startPostgres({ isEmpty = false, syncs = false } = {}) {
   const [port, data] = [String((await freePorts(1))[0]), temporary()]
   const [version] = await readdir('/usr/lib/postgresql').catch(() => [])
   const program = name => (version && !onPath('initdb') ? `/usr/lib/postgresql/${version}/bin/${name}` : name)
@@ -36,7 +36,7 @@ export async function startPostgres({ isEmpty = false } = {}) {
   await chmod(data, 0o700)
   if (options.uid) await chown(data, options.uid, options.gid)
   await run(program('initdb'), ['--no-sync', '--encoding=UTF8', '--locale=C', '--auth=trust', '--username=owner', data], options)
-  const command = [program('postgres'), '-D', data, '-p', port, '-k', '', '-h', '127.0.0.1', '-F']
+  const command = [program('postgres'), '-D', data, '-p', port, '-k', '', '-h', '127.0.0.1', ...(syncs ? [] : ['-F'])]
   const server = launch(command, { ...options, endSignal: 'SIGQUIT' })
   await eventually('PostgreSQL', () => run(program('pg_isready'), ['-h', '127.0.0.1', '-p', port]))
   const envOf = user => ({ DATABASE_URL: `postgres://${user}@127.0.0.1:${port}/postgres` })

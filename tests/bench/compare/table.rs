@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::parts::recorder::quantile;
-use crate::sides::{DURABLE, NAMES, OURS};
+use crate::sides::{NAMES, OURS};
 
 /// A measured quantity. The variants are in table order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -152,22 +152,20 @@ pub(crate) fn short(value: f64) -> String {
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let print = |f: &mut fmt::Formatter<'_>, what: &str, [a, b, c, d]: [String; 4]| {
-            writeln!(f, "{what:46} {a:>8} {b:>8} {c:>8} {d:>8}")
+        let print = |f: &mut fmt::Formatter<'_>, what: &str, [a, b, c]: [String; 3]| {
+            writeln!(f, "{what:46} {a:>8} {b:>8} {c:>8}")
         };
         print(f, "", NAMES.map(str::to_owned))?;
         for row in Row::ALL {
             let values = NAMES.map(|side| self.value(side, row).map(short).unwrap_or_default());
             print(f, row.name(), values)?;
         }
-        for side in [OURS, DURABLE] {
-            let costs = self.costs(side);
-            if !costs.is_empty() {
-                writeln!(f, "\n{side}, per choice at 400 choices/s, all processes together:")?;
-            }
-            for (name, cost) in costs {
-                writeln!(f, "  {name:44} {cost:8.3}")?;
-            }
+        let costs = self.costs(OURS);
+        if !costs.is_empty() {
+            writeln!(f, "\n{OURS}, per choice at 400 choices/s, all processes together:")?;
+        }
+        for (name, cost) in costs {
+            writeln!(f, "  {name:44} {cost:8.3}")?;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::sides::{DURABLE, LOCK, OURS};
+use crate::sides::{LOCK, OURS};
 use crate::table::{Row, Table, short};
 
 /// A limit on the ratio of ours to a peer: a minimum for matches per second, and a maximum for the rest.
@@ -13,8 +13,7 @@ pub(crate) struct Target {
     limit: f64,
 }
 
-pub(crate) const TARGETS: [Target; 5] = [
-    Target { row: Row::BusyMedian, peer: DURABLE, limit: 1.0 },
+pub(crate) const TARGETS: [Target; 4] = [
     Target { row: Row::BusyP99, peer: LOCK, limit: 1.0 },
     Target { row: Row::Matches, peer: LOCK, limit: 3.0 },
     Target { row: Row::SteadyMedian, peer: LOCK, limit: 0.9 },
