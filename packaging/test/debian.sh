@@ -226,6 +226,8 @@ rules_in_nodejs() {
     shown install.md '## Node.js' ini | tee "$work/override.conf"
     path=$(sed -n 's/.*NODEJS_PATHS=//p' "$work/override.conf")
     install -D "$(command -v node)" "$root$path"
+    # This host's copy stands in for the package libatomic1.
+    tar -c /usr/lib/*-linux-gnu/libatomic.so.1* | tar -x -C "$root"
     grep -v MemoryDeny "$work/override.conf" >"$unit/override.conf"
     inside systemctl daemon-reload
     inside systemctl restart serverv2

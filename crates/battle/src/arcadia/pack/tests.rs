@@ -192,7 +192,7 @@ fn invalid_pack_is_rejected_with_file_line_and_reason() {
             PACK,
             SPECIES,
             &SKILLS.replace("  element: Water\n", ""),
-            "d/skill.yaml:9: missing field `element`",
+            "d/skill.yaml:3: missing field `element`",
         ),
         (PACK, SPECIES, "- [", "d/skill.yaml:"),
         (

@@ -142,7 +142,8 @@ fn other_algorithms_and_secrets_are_rejected() {
         assert_eq!(keys.access(&format!("{message}."), NOW_MS), Err(InvalidToken), "{alg}");
     }
     assert_eq!(keys.access(&token("secret", &json!({}), &access()), NOW_MS), Err(InvalidToken));
-    for secret in ["", "Secret", "secret ", "default-secret-key"] {
+    // HMAC pads its key with zeros, so the first is the empty key.
+    for secret in ["\0", "Secret", "secret ", "default-secret-key"] {
         let text = token(secret, &hs256(), &access());
         assert_eq!(keys.access(&text, NOW_MS), Err(InvalidToken), "{secret}");
     }
