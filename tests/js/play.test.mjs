@@ -162,7 +162,7 @@ test('a profile is one player, whose battle continues after a reload, in another
 test('the page says why it cannot start, and plays without storage and WebSockets', async () => {
   const { open, close, context } = await person()
   const broken = await context.newPage()
-  await broken.route('**/lobby.js', route => route.abort())
+  await broken.route('**/lobby.js*', route => route.abort())
   await broken.goto(`${server.url}/play/`)
   await broken.getByText('This page could not start. Please check your connection').waitFor()
   await broken.unrouteAll()

@@ -55,13 +55,15 @@ const RUNTIME = {
 
 /** The node from which looks are loaded. */
 let node = new URL('../..', import.meta.url).href
+/** The query that names the version of the page's files, if it has one. */
+const VERSION = new URL(import.meta.url).search
 /** The files that run beside each look, by their keys. @type {Record<string, string>} */
 const runtime = {}
 
 /** @param {[string, string]} file */
 async function fetchRuntime([key, path]) {
   if (runtime[key]) return
-  const response = await fetch(new URL(`web/${path}`, node))
+  const response = await fetch(new URL(`web/${path}${VERSION}`, node))
   if (!response.ok) throw new Error(`${path}: HTTP ${response.status}`)
   runtime[key] = await response.text()
 }
@@ -214,7 +216,7 @@ export class Look {
     frame.addEventListener('load', hand, { once: true })
     frame.setAttribute('sandbox', 'allow-scripts allow-forms')
     // The look's relative URLs resolve against its frame.
-    const src = new URL(assetsOf ? `web/packs/${assetsOf}/frame.html` : 'web/look/frame.html', node).href
+    const src = new URL(`web/${assetsOf ? `packs/${assetsOf}` : 'look'}/frame.html${VERSION}`, node).href
     this.#place.append(
       Object.assign(frame, {
         className: 'look',

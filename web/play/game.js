@@ -2,7 +2,7 @@
 
 import { Look } from '../web/game/look.js'
 import { at } from './dom.js'
-import { ask, nodes } from './server.js'
+import { ask, askLook, nodes } from './server.js'
 import { profile } from './storage.js'
 import { words } from './words.js'
 
@@ -30,7 +30,8 @@ import { words } from './words.js'
  * @property {string} wire
  * @property {Json[]} teams
  * @property {Species[]} [species] Only for the built-in engine.
- * @property {string | null} [look]
+ * @property {boolean} [hasLook]
+ * @property {string | null} [look] Its code. A node of version 0.6.0 sends it in place of `hasLook`.
  * @property {boolean} [hasAssets]
  * @property {RuleSet[]} ruleSets
  * @property {boolean} [hasGuests]
@@ -38,7 +39,7 @@ import { words } from './words.js'
  * @property {BattleRow[]} battles
  */
 
-/** The last response. @type {Game | undefined} */
+/** The last game that had a look. @type {Game | undefined} */
 let latest
 /** The look that is loaded. @type {Look | undefined} */
 export let look
@@ -47,10 +48,11 @@ export const listeners = { choose: /** @type {(choice: Json, turn: number) => Pr
 
 /** Requests the active game, or that of one battle; undefined if no node can tell now. @param {string} [battle] */
 export async function fetchGame(battle) {
-  const known = latest
   /** @type {Game | undefined} */
-  const game = await ask('game', { ...(battle && { battle }), ...(known && { known: known.digest }) })
-  return game && (latest = game.digest === known?.digest ? { ...game, look: known.look } : game)
+  const game = await ask('game', battle ? { battle } : {})
+  if (!game?.hasLook) return game
+  const code = game.digest === latest?.digest ? latest.look : await askLook(game.digest)
+  return code === undefined ? undefined : (latest = { ...game, look: code })
 }
 
 /** The look reports no failed request from its style sheet or a worker, and the socket may be on another node than its assets. */

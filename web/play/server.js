@@ -18,17 +18,23 @@ export const nodes = {
 }
 
 /** Resolves to a route's JSON, or to undefined if no node can tell now. @param {string} route @param {Record<string, string>} query @returns {Promise<any>} */
-export async function ask(route, query) {
+export const ask = (route, query) => load(`play/api/${route}?${new URLSearchParams(query)}`, 'json')
+
+/** Resolves to the code of a pack's look, or to undefined if no node has it now. @param {string} digest @returns {Promise<string | undefined>} */
+export const askLook = digest => load(`web/packs/${digest}/look.js`, 'text')
+
+/** @param {string} path @param {'json' | 'text'} kind @returns {Promise<any>} */
+async function load(path, kind) {
   const connected = nodes.connected()?.replace(/\/?$/, '/') ?? SERVER
   // The node that has answered last may hang, which takes long to find out.
   for (const node of new Set([nodes.isOnline() ? connected : nodes.alive, nodes.alive, connected, SERVER])) {
     try {
-      const url = new URL(`play/api/${route}?${new URLSearchParams(query)}`, node)
+      const url = new URL(path, node)
       const response = await withTimeout(ANSWER_MS, signal => fetch(url, { signal }))
       if (!response.ok) continue
       nodes.alive = node
       return await withTimeout(BODY_MS, signal =>
-        Promise.race([response.json(), new Promise(resolve => (signal.onabort = () => resolve(undefined)))]),
+        Promise.race([response[kind](), new Promise(resolve => (signal.onabort = () => resolve(undefined)))]),
       )
     } catch {}
   }

@@ -51,8 +51,8 @@ test('slow downloads of an asset or a look hold no copy of it', async t => {
   const node = await start(t, { PACKS_DIR })
   withAssets({ 'art/music.mp3': randomBytes(2 * MIB), 'look.js': look }, PACKS_DIR)
   const { digest } = await deploy(node)
-  assert.ok((await (await fetch(`${node.url}/play/api/game`)).json()).look === look)
-  for (const path of [`/web/packs/${digest}/assets/music.mp3`, '/play/api/game']) {
+  assert.ok((await (await fetch(`${node.url}/web/packs/${digest}/look.js`)).text()) === look)
+  for (const path of [`/web/packs/${digest}/assets/music.mp3`, `/web/packs/${digest}/look.js`]) {
     const before = privateMib(node.pid)
     const sockets = await stalledDownloads(node, path, 60)
     const added = privateMib(node.pid) - before

@@ -1,4 +1,4 @@
-//! `/web/packs/<digest>/`: the frame and the assets of one version of a pack's look. The look names its assets by
+//! `/web/packs/<digest>/`: the frame, the code and the assets of one version of a pack's look. The look names its assets by
 //! relative URLs, which resolve against that frame.
 
 mod embedded;
@@ -13,14 +13,14 @@ use axum::http::header::{
     ACCEPT_RANGES, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_SECURITY_POLICY,
     CONTENT_TYPE, RANGE, X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serverv2_battle::scripted::assets::media_type;
 use serverv2_machine::{ASSET_CHUNK_BYTES, AssetsView, PackRef, PacksView};
 use unicode_normalization::UnicodeNormalization as _;
 
 pub(super) use self::embedded::EmbeddedAssets;
-use super::{download, files};
+use super::{download, files, look, transfer};
 use crate::app::App;
 
 const CHUNK_BYTES: u64 = ASSET_CHUNK_BYTES as u64;
@@ -36,18 +36,22 @@ pub(super) async fn serve(
     State(app): State<Arc<App>>,
     Extension(embedded): Extension<Arc<EmbeddedAssets>>,
     Path((digest, file)): Path<(String, String)>,
+    uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, StatusCode> {
     if file == "frame.html" {
-        return files::file(files::LOOK_FRAME).ok_or(StatusCode::NOT_FOUND);
+        return files::file(files::LOOK_FRAME, &uri).ok_or(StatusCode::NOT_FOUND);
     }
-    let name = file.strip_prefix("assets/").ok_or(StatusCode::NOT_FOUND)?;
-    let media_type = media_type(name).ok_or(StatusCode::NOT_FOUND)?;
     let stored = || {
         let packs = app.cluster.read(|_, records| PacksView::new(records).list()).value;
         packs.into_iter().map(|it| it.pack).find(|pack| pack.digest.to_string() == digest)
     };
     let pack = app.engines.find_rules(&digest).or_else(stored).ok_or(StatusCode::NOT_FOUND)?;
+    if file == "look.js" {
+        return look::serve(&app, &pack).await;
+    }
+    let name = file.strip_prefix("assets/").ok_or(StatusCode::NOT_FOUND)?;
+    let media_type = media_type(name).ok_or(StatusCode::NOT_FOUND)?;
     let mut source = Err(StatusCode::NOT_FOUND);
     // File systems differ in whether they store `ä` as one code point or as two.
     let mut spellings = vec![name.to_owned(), name.nfc().collect(), name.nfd().collect()];
@@ -60,7 +64,7 @@ pub(super) async fn serve(
     let source = source?;
     let common = [
         (CONTENT_TYPE, media_type),
-        (CACHE_CONTROL, "public, max-age=31536000, immutable"),
+        (CACHE_CONTROL, transfer::IMMUTABLE),
         // A picture that is opened by itself must not run scripts with this origin.
         (CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'; style-src 'unsafe-inline'"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Path, Request, State};
+use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
@@ -20,7 +20,7 @@ use serverv2_gateway::net::LocalConnections;
 use serverv2_machine::WallTime;
 use serverv2_stores::credentials::{ConsoleToken, Role};
 
-use super::files;
+use super::{files, transfer};
 use crate::operator::{self, ActionResult, Operator, OperatorError, OperatorState, console_tokens};
 use crate::rest;
 
@@ -54,25 +54,17 @@ pub fn router(context: &OperatorState) -> Router {
             any(async || rejection(StatusCode::NOT_FOUND, "UNKNOWN_COMMAND", "unknown API route")),
         )
         .layer(from_fn_with_state(context.clone(), authenticate));
-    Router::new()
-        .nest("/console/api", api)
-        .route("/console", get(async || Redirect::permanent("console/")))
-        .route("/console/", get(async || page("index.html")))
-        .route("/console/{*file}", get(async |Path(file): Path<String>| page(&file)))
+    Router::new().nest("/console/api", api).merge(files::page_routes("console"))
 }
 
 /// Returns the routes and connection limits of a console that has a port of its own.
 pub fn standalone(context: &OperatorState) -> (Router, Arc<LocalConnections>) {
-    let service = router(context).route("/web/{*file}", get(files::shared));
+    let shared = get(files::shared).layer(from_fn(transfer::save_bytes));
+    let service = router(context).route("/web/{*file}", shared);
     let service = service.route("/", get(async || Redirect::temporary("console/")));
     let connections =
         LocalConnections::with_write_timeout(CONNECTIONS_MAX, Some(IDLE_TIMEOUT), STALL_TIMEOUT);
     (service, connections)
-}
-
-fn page(file: &str) -> Response {
-    let found = files::file(&format!("console/{file}"));
-    found.unwrap_or_else(|| StatusCode::NOT_FOUND.into_response())
 }
 
 fn rejection(status: StatusCode, code: &str, text: &str) -> OperatorError {

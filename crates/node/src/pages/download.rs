@@ -14,6 +14,9 @@ static CHUNKS: Semaphore = Semaphore::const_new(768);
 /// Reads that run at once. Each needs a thread.
 static READS: Semaphore = Semaphore::const_new(2);
 
+/// Size of the chunks of a body that is in memory.
+const SHARED_CHUNK_BYTES: usize = 16 * 1024;
+
 /// A chunk that holds its permits until the connection drops it.
 struct Chunk {
     bytes: Vec<u8>,
@@ -30,6 +33,15 @@ impl AsRef<[u8]> for Chunk {
 pub(super) fn body(chunks: impl Iterator<Item = io::Result<Vec<u8>>> + Send + 'static) -> Body {
     let turn = Arc::new(Semaphore::new(1));
     Body::from_stream(stream::try_unfold(chunks, move |chunks| next(chunks, turn.clone())))
+}
+
+/// Returns a body of bytes that many downloads share. A connection may copy all that it is given.
+pub(super) fn shared(bytes: Bytes) -> Body {
+    if bytes.len() <= SHARED_CHUNK_BYTES {
+        return bytes.into();
+    }
+    let starts = (0..bytes.len()).step_by(SHARED_CHUNK_BYTES);
+    body(starts.map(move |at| Ok(bytes[at..bytes.len().min(at + SHARED_CHUNK_BYTES)].to_vec())))
 }
 
 async fn next<I>(mut chunks: I, turn: Arc<Semaphore>) -> io::Result<Option<(Bytes, I)>>

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::http::header::CONTENT_TYPE;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -17,15 +16,13 @@ use serverv2_battle::{BattleEngine, Pack};
 use serverv2_machine::{PackRef, ReportId, RoomId, RoomView};
 use tokio::sync::Semaphore;
 
-use super::download;
+use super::transfer;
 use crate::app::App;
 
 /// Maximum number of running battles in the response.
 const BATTLES_MAX: usize = 20;
 /// Maximum number of a data pack's species in the response.
 const SPECIES_MAX: usize = 64;
-/// Size of the pieces in which a look is sent, before escaping.
-const LOOK_CHUNK_BYTES: usize = 12 * 1024;
 
 /// Anyone can call these routes, so they load one pack at a time.
 static LOADING: Semaphore = Semaphore::const_new(1);
@@ -35,8 +32,6 @@ const LOADING_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct GameQuery {
     /// A battle, which keeps the game that it started with.
     battle: Option<String>,
-    /// The digest of a game whose look the page already has.
-    known: Option<String>,
 }
 
 /// Responds with 404 for an unknown battle, and with 503 while the game is not loaded.
@@ -60,8 +55,6 @@ pub(super) async fn describe(
     });
     let (pack, battles) = found.value?;
     let engine = load(&app, &pack).await.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-    let digest = pack.digest.to_string();
-    let mut look = None;
     let mut game = match engine.team_format() {
         TeamFormat::Builtin(data) => {
             json!({"id": data.id, "wire": "battle", "teams": [], "species": species(data)})
@@ -71,12 +64,7 @@ pub(super) async fn describe(
             let (bundle, info) = (rules.bundle(), rules.info());
             let mut game = json!({"id": bundle.id, "wire": info.wire, "teams": info.teams});
             game["hasAssets"] = bundle.has_assets().into();
-            if query.known.as_ref() != Some(&digest) {
-                match &bundle.look {
-                    Some(code) => look = Some(code.clone()),
-                    None => game["look"] = Value::Null,
-                }
-            }
+            game["hasLook"] = bundle.look.is_some().into();
             game
         }
     };
@@ -85,34 +73,15 @@ pub(super) async fn describe(
     game["ruleSets"] = Value::Array(rule_sets.collect());
     game["hasBots"] = engine.has_bots().into();
     game["hasGuests"] = (app.settings.auth.guests != serverv2_config::GuestAuth::Off).into();
-    game["digest"] = digest.into();
+    game["digest"] = pack.digest.to_string().into();
     game["battles"] = Value::Array(battles);
-    let headers = [(CONTENT_TYPE, "application/json")];
-    let body = match look {
-        Some(look) => with_look(&game, look),
-        None => game.to_string().into(),
-    };
-    Ok((headers, body).into_response())
+    let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, transfer::REVALIDATE)];
+    let body = game.to_string();
+    Ok((headers, transfer::etag(&transfer::hash([&body])), body).into_response())
 }
 
-/// Adds the key `look` to an object while it is sent, so that slow clients share one copy of the look.
-fn with_look(game: &Value, look: Arc<str>) -> Body {
-    let mut start = game.to_string();
-    start.pop();
-    start.push_str(r#","look":""#);
-    let mut rest = 0..look.len();
-    let escaped = std::iter::from_fn(move || {
-        let end = look.floor_char_boundary(rest.start + LOOK_CHUNK_BYTES);
-        let chunk = look.get(rest.start..end).filter(|_| !rest.is_empty())?;
-        rest.start = end;
-        let quoted = Value::from(chunk).to_string();
-        Some(quoted[1..quoted.len() - 1].to_owned())
-    });
-    let chunks = std::iter::once(start).chain(escaped).chain([r#""}"#.to_owned()]);
-    download::body(chunks.map(|chunk| Ok(chunk.into_bytes())))
-}
-
-async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
+/// Returns a pack's engine, or `None` if it cannot be loaded now.
+pub(super) async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
     if app.engines.is_loaded(pack) {
         return app.engines.get(pack);
     }

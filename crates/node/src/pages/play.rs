@@ -1,17 +1,19 @@
 //! `/play/`: a public page for playing, if the settings enable it. Assets that the server's pages share are under
 //! `/web/`.
 
+mod index;
+
 use std::sync::Arc;
 
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL};
-use axum::http::{HeaderValue, StatusCode};
-use axum::middleware::map_response;
+use axum::http::{HeaderValue, StatusCode, Uri};
+use axum::middleware::{from_fn, map_response};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 
-use super::{assets, files, game, link};
+use super::{assets, files, game, link, transfer};
 use crate::app::App;
 
 /// Paths of the page routes, for path normalisation.
@@ -25,10 +27,10 @@ pub(crate) fn routes(app: &App) -> Router<Arc<App>> {
     if pages.play {
         routes = routes
             .route("/play", get(async || Redirect::permanent("play/")))
-            .route("/play/", get(index))
+            .route("/play/", get(index::serve))
             .route("/play/api/game", get(game::describe).layer(map_response(for_any_node)))
             .route("/play/api/link", get(link::describe).layer(map_response(for_any_node)))
-            .route("/play/{*file}", get(async |Path(file): Path<String>| page(&file)));
+            .route("/play/{*file}", get(page));
     }
     if pages.play || pages.console {
         let embedded = Extension(Arc::new(assets::EmbeddedAssets::default()));
@@ -39,7 +41,7 @@ pub(crate) fn routes(app: &App) -> Router<Arc<App>> {
             )
             .route("/web/{*file}", get(files::shared).layer(map_response(for_any_node)));
     }
-    routes
+    routes.layer(from_fn(transfer::save_bytes))
 }
 
 /// Lets any origin read a public response: a page whose own node has died, or a look, whose frame has no origin.
@@ -50,12 +52,7 @@ async fn for_any_node(mut response: Response) -> Response {
     response
 }
 
-async fn index(State(app): State<Arc<App>>) -> Result<Response, StatusCode> {
-    let nodes = app.balance.conditions().into_values().map(|node| node.instance);
-    files::page_with_nodes("play/index.html", nodes).ok_or(StatusCode::NOT_FOUND)
-}
-
-fn page(file: &str) -> Response {
-    let found = files::file(&format!("play/{file}"));
+async fn page(Path(file): Path<String>, uri: Uri) -> Response {
+    let found = files::file(&format!("play/{file}"), &uri);
     found.unwrap_or_else(|| StatusCode::NOT_FOUND.into_response())
 }

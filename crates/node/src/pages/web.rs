@@ -7,8 +7,11 @@ mod list;
 
 use std::fs;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use axum::body::Bytes;
+
+use super::transfer::hash;
 
 /// Where the files are. The build script decides.
 #[expect(dead_code, reason = "a build uses only one of them")]
@@ -24,6 +27,21 @@ pub(super) fn paths() -> Vec<String> {
     match SOURCE {
         Source::Embedded(files) => files.iter().map(|(path, _)| (*path).to_owned()).collect(),
         Source::Directory(dir) => list::list(Path::new(dir)).unwrap_or_default(),
+    }
+}
+
+/// Returns a text that changes with any file.
+pub(super) fn version() -> String {
+    static EMBEDDED: OnceLock<String> = OnceLock::new();
+    match SOURCE {
+        Source::Embedded(files) => {
+            let parts = files.iter().flat_map(|(path, bytes)| [path.as_bytes(), *bytes]);
+            EMBEDDED.get_or_init(|| hash(parts)).clone()
+        }
+        Source::Directory(dir) => hash(paths().iter().map(|path| {
+            let modified = Path::new(dir).join(path).metadata().and_then(|it| it.modified());
+            format!("{path} {modified:?}")
+        })),
     }
 }
 

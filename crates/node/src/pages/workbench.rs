@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use axum::extract::{Path as UrlPath, Query, State};
+use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use parking_lot::Mutex;
@@ -76,17 +76,8 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
         .route("/back", post(back))
         .route("/save", post(save))
         .with_state(state);
-    let router = Router::new()
-        .nest("/rules/api", api)
-        .route("/rules", get(async || Redirect::permanent("rules/")))
-        .route("/rules/", get(async || page("index.html")))
-        .route("/rules/{*file}", get(async |UrlPath(file): UrlPath<String>| page(&file)));
+    let router = Router::new().nest("/rules/api", api).merge(files::page_routes("rules"));
     Some(router)
-}
-
-fn page(file: &str) -> Response {
-    let found = files::file(&format!("rules/{file}"));
-    found.unwrap_or_else(|| StatusCode::NOT_FOUND.into_response())
 }
 
 /// Returns the first directory whose pack has rules, even if they fail to load.
