@@ -70,15 +70,25 @@ fn viewers(replica: &Replica) -> Vec<Viewer> {
     std::iter::once(Viewer::Spectator).chain(seats).collect()
 }
 
+/// Returns a battle's state with nothing hidden, and with its [record](RECORD_KEY).
+pub fn whole_state(replica: &Replica) -> Option<String> {
+    let mut view = replica.battle().view(Viewer::Unrestricted);
+    if let (View::Own(view), Some(record)) = (&mut view, replica.battle().record()) {
+        let value = Some(serde_json::from_str(&record).ok()?);
+        ViewChange { path: vec![RECORD_KEY.into()], value }.apply(&mut view.state);
+    }
+    serde_json::to_string(&view).ok()
+}
+
 impl Recorder {
     /// Starts recording the report of a replica that has not started, up to `bytes_max` bytes of messages.
     pub fn start(replica: &mut Replica, bytes_max: usize) -> Self {
         if replica.has_battle_wire() {
-            return Self::watch(replica, 0, bytes_max);
+            return Self::observe(replica, bytes_max, None);
         }
         let players = replica.setup().players.iter().map(|it| it.player).collect();
         let writer = Arc::new(Mutex::new(AudienceWriter::new(players, bytes_max)));
-        let recorder = Self::observe(replica, 0, bytes_max, Some(writer.clone()));
+        let recorder = Self::observe(replica, bytes_max, Some(writer.clone()));
         for (at, viewer) in viewers(replica).into_iter().enumerate() {
             let writer = writer.clone();
             replica.observe_as(viewer, Box::new(move |message| writer.lock().add(at, message)));
@@ -86,23 +96,16 @@ impl Recorder {
         recorder
     }
 
-    /// Like [`Self::start`], for an operator: records only the whole messages, from number `from` on.
-    pub fn watch(replica: &mut Replica, from: u64, bytes_max: usize) -> Self {
-        Self::observe(replica, from, bytes_max, None)
-    }
-
     fn observe(
         replica: &mut Replica,
-        from: u64,
         bytes_max: usize,
         audiences: Option<Arc<Mutex<AudienceWriter>>>,
     ) -> Self {
         let messages = Arc::new(Mutex::new(vec![b'[']));
-        let (shared, writer, mut number) = (messages.clone(), audiences.clone(), 0);
+        let (shared, writer) = (messages.clone(), audiences.clone());
         replica.observe(Box::new(move |message| {
             let mut text = shared.lock();
-            number += 1;
-            if number <= from || text.len() > bytes_max {
+            if text.len() > bytes_max {
                 return;
             }
             if text.len() > 1 {
@@ -137,12 +140,7 @@ impl Recorder {
         }
         let mut messages = std::mem::take(&mut *self.messages.lock());
         messages.push(b']');
-        let mut view = replica.battle().view(Viewer::Unrestricted);
-        if let (View::Own(view), Some(record)) = (&mut view, replica.battle().record()) {
-            let value = Some(serde_json::from_str(&record).ok()?);
-            ViewChange { path: vec![RECORD_KEY.into()], value }.apply(&mut view.state);
-        }
-        let state = serde_json::to_string(&view).ok()?;
+        let state = whole_state(replica)?;
         let audiences = match &self.audiences {
             Some(writer) => {
                 let state_of = |it| serde_json::to_string(&replica.battle().view(it)).ok();

@@ -27,6 +27,7 @@ mod rendering;
 pub mod restore;
 mod scrubber;
 mod sweeper;
+mod watched;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -50,11 +51,14 @@ pub use queries::{
     ReportMetadata, ReportSeat, ReportSide, Reports, rules_failed,
 };
 pub use ratings::{LeaderboardRow, RankedRating, RatingStatistics, Ratings};
-pub use rendering::{ReplaySource, ReportBody, watch};
+pub use rendering::{ReplaySource, ReportBody};
 pub use sweeper::{SWEEP_STEP_DELAY, run, sync_reports_enabled};
+pub use watched::WatchedBattles;
 
 /// This node's report services and counters.
 pub struct LocalReports {
+    /// The running battles that operators are watching.
+    pub watched: Arc<WatchedBattles>,
     cluster: Cluster,
     render_queue: SyncSender<RoomId>,
     /// Queue of battles that started on this node and need a row in the database.
@@ -147,6 +151,7 @@ impl LocalReports {
         let ratings = Ratings::new(cluster.clone(), database.clone());
         let cluster = cluster.clone();
         Ok(Arc::new(Self {
+            watched: WatchedBattles::new(engines),
             cluster,
             render_queue,
             open_queue,

@@ -75,6 +75,11 @@ impl Replica {
     /// each view that a player has seen: a card may have been shown only once.
     pub fn replay(&mut self, inputs: &[NumberedInput]) -> Result<(), InputGap> {
         self.compare_checkpoint(inputs);
+        self.continue_replay(inputs)
+    }
+
+    /// Like [`Self::replay`], for a replica that has replayed the first of these inputs.
+    pub fn continue_replay(&mut self, inputs: &[NumberedInput]) -> Result<(), InputGap> {
         for input in inputs {
             self.consume(input)?;
             self.compare_views(input);

@@ -13,7 +13,7 @@ use serverv2_battle::results::WireResult;
 use serverv2_machine::{
     EndReason, LogTime, Machine, Records, ResultRecord, RoomId, RoomView, Seat, SeatView, Seats,
 };
-use serverv2_stores::reports::{ReplaySource, ReportBody, watch};
+use serverv2_stores::reports::{ReplaySource, ReportBody};
 
 use super::{JsonResult, ListQuery, OperatorError, Params};
 use crate::app::App;
@@ -119,7 +119,7 @@ pub(super) async fn list(
     Ok(Json(rooms.value))
 }
 
-/// Replays a room's battle up to its latest input, and returns its messages from sequence id `from`.
+/// Returns a room's battle at its latest input, with its messages from sequence id `from`.
 pub(super) async fn details(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
@@ -136,7 +136,7 @@ pub(super) async fn details(
     });
     let (row, battle) = found.value.ok_or_else(unknown)?;
     let ReportBody { messages, final_state } =
-        watch(&app.engines, battle, params.from).await.map_err(|error| {
+        app.reports.watched.show(battle, params.from).await.map_err(|error| {
             OperatorError::new("BATTLE_UNREADABLE", format!("cannot show the battle: {error}"))
         })?;
     Ok(Json(RoomDetails { row, messages, now: final_state }))

@@ -17,16 +17,13 @@ use serverv2_battle::recording::{Recorder, Recording};
 use serverv2_battle::replica::Replica;
 use serverv2_machine::limits::REPORT_BYTES_MAX;
 use serverv2_machine::{BattleSetup, Digest, MissingReason, NumberedInput, RoomId, RuleSetId};
-use tokio::sync::Semaphore;
 use tracing::warn;
 
 /// Format version. It is followed by the length of the messages, then the deflated messages and final state.
 const FORMAT: u8 = 1;
 const HEADER_BYTES: usize = 5;
 /// Maximum size of a battle's messages and final state as JSON. Larger ones are not stored.
-const TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Maximum number of concurrent replays for watching a battle.
-const CONCURRENT_REPLAYS_MAX: usize = 2;
+pub(super) const TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Error in replaying a battle.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -76,6 +73,18 @@ pub struct ReplaySource {
     pub inputs: Vec<NumberedInput>,
 }
 
+impl ReplaySource {
+    /// Returns a replica before the first input.
+    pub(super) fn open(&self, engines: &Engines) -> Result<Replica, RenderError> {
+        let Self { room, setup, rule_set, .. } = self;
+        let engine = engines
+            .get(&setup.pack)
+            .ok_or_else(|| RenderError::NoEngine(setup.pack.to_string()))?;
+        Replica::resume(*room, setup, rule_set.as_ref(), engine.as_ref(), None)
+            .map_err(|error| RenderError::Setup(error.to_string()))
+    }
+}
+
 /// Encodes a battle's recording, replaying the battle if there is none. An engine panic is returned as an error.
 pub(super) fn render(
     engines: &Engines,
@@ -83,7 +92,7 @@ pub(super) fn render(
     digest: Digest,
     recorded: Option<Recording>,
 ) -> Result<Vec<u8>, RenderError> {
-    let replay = || match replay_inputs(engines, battle, None)? {
+    let replay = || match replay_inputs(engines, battle)? {
         (Some(replayed), recording) if replayed == digest => Ok(recording),
         _ => Err(RenderError::DigestMismatch),
     };
@@ -107,48 +116,25 @@ fn pack_within_limits(recording: &Recording) -> Option<Vec<u8>> {
     pack(messages, state.as_bytes()).filter(|it| it.len() <= REPORT_BYTES_MAX)
 }
 
-/// Replays a battle and records its report, or for an operator its messages from number `from` on. Also returns their
-/// digest if the battle has ended.
+/// Replays a battle and records its report. Also returns the messages' digest if the battle has ended.
 fn replay_inputs(
     engines: &Engines,
-    ReplaySource { room, setup, rule_set, inputs }: &ReplaySource,
-    from: Option<u64>,
+    battle: &ReplaySource,
 ) -> Result<(Option<Digest>, Recording), RenderError> {
-    let engine =
-        engines.get(&setup.pack).ok_or_else(|| RenderError::NoEngine(setup.pack.to_string()))?;
-    let mut replica = Replica::resume(*room, setup, rule_set.as_ref(), engine.as_ref(), None)
-        .map_err(|error| RenderError::Setup(error.to_string()))?;
-    let recorder = match from {
-        Some(from) => Recorder::watch(&mut replica, from, TEXT_BYTES_MAX),
-        None => Recorder::start(&mut replica, TEXT_BYTES_MAX),
-    };
-    replica.replay(inputs).map_err(|_| RenderError::MissingInput)?;
+    let mut replica = battle.open(engines)?;
+    let recorder = Recorder::start(&mut replica, TEXT_BYTES_MAX);
+    replica.replay(&battle.inputs).map_err(|_| RenderError::MissingInput)?;
     let recording = recorder.finish(&mut replica).ok_or(RenderError::TooLarge)?;
-    if let Some(NodeTrouble::NoProcess(why)) = replica.trouble() {
-        return Err(RenderError::NoProcess(why.clone()));
-    }
+    check_process(&replica)?;
     Ok((replica.end().map(|(_, digest)| digest), recording))
 }
 
-/// Returns a battle's current state with nothing hidden, and its messages from number `from` on. Only a few replays run
-/// at a time, off the threads that serve players.
-pub async fn watch(
-    engines: &Engines,
-    battle: ReplaySource,
-    from: u64,
-) -> Result<ReportBody, RenderError> {
-    static REPLAY_PERMITS: Semaphore = Semaphore::const_new(CONCURRENT_REPLAYS_MAX);
-    let _permit = REPLAY_PERMITS.acquire().await.map_err(|_| RenderError::Panic)?;
-    let engines = engines.clone();
-    let playing = tokio::task::spawn_blocking(move || {
-        let (_, Recording { messages, state, .. }) = replay_inputs(&engines, &battle, Some(from))?;
-        let raw = |bytes: Vec<u8>| {
-            let text = String::from_utf8(bytes).ok();
-            text.and_then(|text| RawValue::from_string(text).ok()).ok_or(RenderError::Panic)
-        };
-        Ok(ReportBody { messages: raw(messages)?, final_state: raw(state.into_bytes())? })
-    });
-    playing.await.unwrap_or(Err(RenderError::Panic))
+/// Fails if a replay has found no rules process.
+pub(super) fn check_process(replica: &Replica) -> Result<(), RenderError> {
+    match replica.trouble() {
+        Some(NodeTrouble::NoProcess(why)) => Err(RenderError::NoProcess(why.clone())),
+        _ => Ok(()),
+    }
 }
 
 fn pack(messages: &[u8], state: &[u8]) -> Option<Vec<u8>> {
@@ -179,14 +165,14 @@ pub(super) fn unpack(packed: &[u8]) -> Option<ReportBody> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use serde_json::Value;
     use serverv2_battle::builtin::testing::sample_setup;
     use serverv2_machine::{Input, LogTime, NodeId, PendingReport, Seat, WallTime};
 
     use super::*;
 
-    fn battle() -> (BattleSetup, Vec<NumberedInput>) {
+    pub(in crate::reports) fn battle() -> (BattleSetup, Vec<NumberedInput>) {
         let surrender = |seat| Input::Select(seat, r#"{"type":"surrender"}"#.into());
         let [a, b] = [Seat::A, Seat::B];
         let inputs = [Input::Ready(a), Input::Ready(b), surrender(a), surrender(b)];
