@@ -353,7 +353,7 @@ impl Machine {
         let step =
             Added(record.or_else(|| is_upgraded.then_some(StepRecord::NoStep)).map(Arc::new));
         let input = NumberedInput { number, at: ctx.now, wall: ctx.wall, input, step, reading };
-        room.inputs.push(input.clone());
+        room.push(input.clone());
         ctx.emit(Effect::InputAppended { room: id, input });
         Ok(number)
     }

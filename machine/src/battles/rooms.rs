@@ -56,6 +56,9 @@ pub(crate) struct Room {
     pub(crate) seats: Seats<SeatState>,
     /// `None` while the room is live.
     pub(crate) end: Option<RoomEnd>,
+    /// The total size of the steps among the inputs. [`Rooms`] computes it for a room that it gets.
+    #[serde(skip)]
+    pub(crate) step_bytes: usize,
 }
 
 /// The recorded end of a room.
@@ -65,6 +68,10 @@ pub(crate) struct RoomEnd {
     pub(crate) result: Option<(Outcome, Digest)>,
     pub(crate) at: LogTime,
     pub(crate) remove_at: LogTime,
+}
+
+fn step_bytes(input: &NumberedInput) -> usize {
+    input.result().map_or(0, |result| input.input.step_bytes(result))
 }
 
 impl Room {
@@ -86,6 +93,15 @@ impl Room {
 
     pub(crate) fn seat_of(&self, session: &SessionKey) -> Option<Seat> {
         self.seats.find(|seat| seat.session == *session)
+    }
+
+    pub(crate) fn push(&mut self, input: NumberedInput) {
+        self.step_bytes += step_bytes(&input);
+        self.inputs.push(input);
+    }
+
+    fn count_step_bytes(&mut self) {
+        self.step_bytes = self.inputs.iter().map(step_bytes).sum();
     }
 
     /// Returns the number of the last input, or 0 if there is none.
@@ -182,7 +198,8 @@ impl Rooms {
     }
 
     /// Adds a room as the newest one.
-    pub(crate) fn insert(&mut self, id: RoomId, room: Room, mode: Option<BattleMode>) {
+    pub(crate) fn insert(&mut self, id: RoomId, mut room: Room, mode: Option<BattleMode>) {
+        room.count_step_bytes();
         self.opened = self.opened.saturating_add(1);
         self.by_id.insert(id, Arc::new(Room { order: self.opened, ..room }));
         self.modes.extend(mode.map(|mode| (id, mode)));
@@ -267,6 +284,7 @@ impl Rooms {
         for id in ids {
             if let Some(room) = self.edit(id) {
                 room.setup.interpret_inputs(&mut room.inputs);
+                room.count_step_bytes();
             }
             self.index(id);
         }

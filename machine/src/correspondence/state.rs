@@ -182,7 +182,15 @@ impl Machine {
             self.due.add(remove_at, Due::RoomRemoval(id));
         }
         let vacant = seats.seats();
-        let room = Room { order: 0, setup, inputs, coordinator: ctx.request.node, seats, end };
+        let room = Room {
+            order: 0,
+            setup,
+            inputs,
+            coordinator: ctx.request.node,
+            seats,
+            end,
+            step_bytes: 0,
+        };
         self.rooms.insert(id, room, mode);
         for seat in vacant {
             self.keep_loaded(id, seat, ctx.now.plus_ms(CORRESPONDENCE_LINGER_MS));

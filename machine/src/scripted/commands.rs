@@ -118,8 +118,7 @@ pub(crate) fn store_step(
     if bytes > STEP_RESULT_BYTES_MAX {
         return Err(Rejection::InputInvalid);
     }
-    let stored = room.inputs.iter().filter_map(|it| Some(it.input.step_bytes(it.result()?)));
-    if stored.sum::<usize>() + bytes > for_seats(STEP_RESULTS_BYTES_MAX, room.seats.count()) {
+    if room.step_bytes + bytes > for_seats(STEP_RESULTS_BYTES_MAX, room.seats.count()) {
         return Err(Rejection::InputsFull);
     }
     let extension =

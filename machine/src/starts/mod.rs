@@ -131,6 +131,7 @@ impl Machine {
             coordinator,
             seats: keys.clone().map(SeatState::new),
             end: None,
+            step_bytes: 0,
         };
         if let Some(link) = self.link_to(ctx.records, mode.as_ref(), &keys) {
             link.lead_to(ctx.records, id);
