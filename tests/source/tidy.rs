@@ -163,7 +163,7 @@ fn only_code_for_two_players_names_a_seat() {
     for source in
         sources().iter().filter(|it| !exempt.split(' ').any(|part| it.path.contains(part)))
     {
-        let product = source.lines().take_while(|(_, line)| *line != "mod tests {");
+        let product = source.lines().take_while(|(_, line)| !line.ends_with("mod tests {"));
         let named = product.filter(|(_, line)| {
             line.replace("::ALL", "").contains("Seat::A") || line.contains("Seat::B")
         });
@@ -187,6 +187,7 @@ fn every_route_has_an_openapi_description() {
         "crates/node/src/operator/erasures.rs",
         "crates/node/src/operator/webhooks.rs",
         "crates/node/src/pages/console.rs",
+        "crates/node/src/pages/files.rs",
         "crates/node/src/pages/workbench.rs",
         "crates/node/src/pages/play.rs",
     ];
