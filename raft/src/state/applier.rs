@@ -19,7 +19,7 @@ use std::sync::Arc;
 use openraft::EntryPayload;
 use openraft::storage::ApplyResponder;
 use parking_lot::RwLockWriteGuard;
-use serverv2_machine::{AppliedEntry, Command, Effect, Machine};
+use serverv2_machine::{AppliedEntry, Command, Effect, LogTime, Machine};
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::feed::FeedSender;
@@ -186,8 +186,9 @@ impl Applier {
         state.applied = Some(log_id);
         #[cfg(feature = "simulation")]
         super::observer::applied(self.requests.node(), Some(&batch.0), &applied, state);
+        // Whoever gets the effects may read the clock.
+        self.set_clock(term, state.machine.last_at(), batch);
         self.feed.publish(AppliedEntry { index, term, applied: Arc::clone(&applied) });
-        let at = state.machine.last_at();
         let wants_snapshot = state.records.wants_snapshot()
             || uploads::wants_snapshot(&batch.0.proposals, &state.records);
         self.shared_state.publish_level(state.machine.level());
@@ -206,7 +207,6 @@ impl Applier {
         if wants_snapshot {
             self.snapshot_wanted.notify_one();
         }
-        self.clock.record_applied(at, environment::now());
         for applied in &*applied {
             let marks_self_dead = |effect: &Effect| {
                 matches!(effect, Effect::NodeMarkedDead { node, incarnation }
@@ -217,6 +217,15 @@ impl Applier {
             }
             let outcome = CommandOutcome { index, outcome: applied.outcome.clone() };
             self.requests.complete(applied.request, &outcome);
+        }
+    }
+
+    fn set_clock(&self, term: u64, at: LogTime, batch: &Batch) {
+        let now = environment::now();
+        self.clock.record_applied(term, at, now);
+        let own = batch.0.proposals.iter().rfind(|it| it.request.node == self.requests.node());
+        if let Some(then) = own.and_then(|it| self.requests.allocated_at(it.request)) {
+            self.clock.record_upper_bound(at, then, now);
         }
     }
 
@@ -245,7 +254,8 @@ impl Applier {
         drop(guard);
         self.shared_state.notify_membership_changed();
         self.shared_state.publish_applied(applied);
-        self.clock.record_applied(at, environment::now());
+        let term = applied.map_or(0, |applied| applied.committed_leader_id().term);
+        self.clock.record_applied(term, at, environment::now());
         // Freeing a large state is slow, so do it after releasing the lock.
         drop(before);
     }

@@ -8,6 +8,10 @@
 //! Nor are they charged for other periods in which they could not act: the leader's clock advances only on ticks
 //! (`consensus/timers.rs`), which stop while the process is paused (a paused container, a VM migration) and while the
 //! leader has no majority.
+//!
+//! An estimate can run ahead. A leader that is cut off counts on until it notices, and a follower counts a short stall that
+//! its leader skips. A follower's clock therefore goes back to the first entry of each term, and to the latest time that
+//! each of its own proposals allows.
 
 use std::time::{Duration, Instant};
 
@@ -23,6 +27,8 @@ struct LogClockState {
     at: LogTime,
     /// The instant that `at` corresponds to. `None` if no leader is known.
     since: Option<Instant>,
+    /// The term of the newest applied entry.
+    term: u64,
     leading: bool,
     is_paused: bool,
     /// When the last message from a leader was received.
@@ -32,6 +38,11 @@ struct LogClockState {
 impl LogClockState {
     fn read(&self, now: Instant) -> LogTime {
         self.at.plus_ms(self.elapsed_ms(now))
+    }
+
+    fn set(&mut self, at: LogTime, now: Instant) {
+        self.at = at;
+        self.since = self.since.map(|_| now);
     }
 
     /// Lets a test pass days of log time.
@@ -78,12 +89,22 @@ impl LogClock {
         state.since = Some(if paused { now } else { counted });
     }
 
-    /// Records that an entry with this log time was applied.
-    pub(crate) fn record_applied(&self, at: LogTime, now: Instant) {
+    /// Records that an entry of this term, with this log time, was applied.
+    pub(crate) fn record_applied(&self, term: u64, at: LogTime, now: Instant) {
         let mut state = self.0.lock();
-        if at > state.read(now) {
-            state.at = at;
-            state.since = state.since.map(|_| now);
+        let is_new_term = std::mem::replace(&mut state.term, term) != term;
+        if at > state.read(now) || is_new_term && !state.leading {
+            state.set(at, now);
+        }
+    }
+
+    /// Records that log time was at most `at` at the instant `then`.
+    pub(crate) fn record_upper_bound(&self, at: LogTime, then: Instant, now: Instant) {
+        let mut state = self.0.lock();
+        let passed = now.saturating_duration_since(then).as_micros().div_ceil(1_000);
+        let latest = at.plus_ms(u64::try_from(passed).unwrap_or(u64::MAX));
+        if latest < state.read(now) && !state.leading {
+            state.set(latest, now);
         }
     }
 
@@ -108,8 +129,8 @@ impl LogClock {
     pub(crate) fn set_paused(&self, is_paused: bool, now: Instant) {
         let mut state = self.0.lock();
         if is_paused != state.is_paused {
-            state.at = state.read(now);
-            state.since = state.since.map(|_| now);
+            let at = state.read(now);
+            state.set(at, now);
             state.is_paused = is_paused;
         }
     }
@@ -141,16 +162,16 @@ mod tests {
         let start = Instant::now();
         let after = |ms| start + Duration::from_millis(ms);
         let clock = LogClock::default();
-        clock.record_applied(LogTime(1000), start);
+        clock.record_applied(0, LogTime(1000), start);
         assert_eq!(clock.read(after(500)), LogTime(1000), "there is no leader");
         clock.set_leading(true, after(500));
         clock.set_leading(true, after(600));
         assert_eq!(clock.read(after(700)), LogTime(1200));
-        clock.record_applied(LogTime(1100), after(700));
+        clock.record_applied(0, LogTime(1100), after(700));
         assert_eq!(clock.read(after(700)), LogTime(1200), "an applied time is a lower bound");
         clock.set_leading(false, after(800));
         assert_eq!(clock.read(after(9000)), LogTime(1300));
-        clock.record_applied(LogTime(5000), after(9000));
+        clock.record_applied(0, LogTime(5000), after(9000));
         assert_eq!(clock.read(after(9500)), LogTime(5000));
         clock.set_leading(true, after(9500));
         assert_eq!(clock.read(after(9501)), LogTime(5001));
@@ -172,7 +193,7 @@ mod tests {
         let start = Instant::now();
         let after = |us| start + Duration::from_micros(us);
         let clock = LogClock::default();
-        clock.record_applied(LogTime(1000), start);
+        clock.record_applied(0, LogTime(1000), start);
         clock.tick(after(100));
         assert_eq!(clock.read(after(200)), LogTime(1000), "not the leader");
         clock.set_leading(true, start);
@@ -198,7 +219,7 @@ mod tests {
         let after = |ms| start + Duration::from_millis(ms);
         let clock = LogClock::default();
         clock.record_leader_contact(start);
-        clock.record_applied(LogTime(1000), start);
+        clock.record_applied(0, LogTime(1000), start);
         for ms in [100, 200, 300] {
             clock.record_leader_contact(after(ms));
         }
@@ -209,5 +230,38 @@ mod tests {
         clock.set_leading(false, after(5_010));
         clock.record_leader_contact(after(9_000));
         assert_eq!(clock.read(after(9_000)), LogTime(1310), "the clock resumes where it stopped");
+    }
+
+    #[test]
+    fn deposed_leader_goes_back_to_the_time_of_its_successor() {
+        let (start, clock) = (Instant::now(), LogClock::default());
+        let after = |ms| start + Duration::from_millis(ms);
+        clock.set_leading(true, start);
+        clock.record_applied(1, LogTime(0), start);
+        // It is cut off at once, and notices after a second.
+        clock.tick(after(500));
+        clock.tick(after(1_000));
+        clock.set_leading(false, after(3_000));
+        clock.record_leader_contact(after(3_000));
+        assert_eq!(clock.read(after(3_000)), LogTime(1_500));
+        clock.record_applied(2, LogTime(200), after(3_000));
+        clock.record_leader_contact(after(3_100));
+        assert_eq!(clock.read(after(3_100)), LogTime(300));
+    }
+
+    #[test]
+    fn own_proposal_corrects_only_a_follower_that_is_ahead() {
+        let (start, clock) = (Instant::now(), LogClock::default());
+        let after = |ms| start + Duration::from_millis(ms);
+        clock.record_leader_contact(start);
+        clock.record_leader_contact(after(900));
+        clock.record_upper_bound(LogTime(100), after(100), after(900));
+        assert_eq!(clock.read(after(900)), LogTime(900), "it was only applied late");
+        // The leader has stalled, and has counted 500 ms of those 900.
+        clock.record_upper_bound(LogTime(500), after(890), after(900));
+        assert_eq!(clock.read(after(900)), LogTime(510));
+        clock.set_leading(true, after(900));
+        clock.record_upper_bound(LogTime(0), after(900), after(900));
+        assert_eq!(clock.read(after(900)), LogTime(510), "a leader's clock is log time");
     }
 }

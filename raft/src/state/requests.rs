@@ -7,11 +7,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use serverv2_machine::{DedupFloor, Incarnation, NodeId, RequestId};
 use tokio::sync::oneshot;
 
+use crate::environment;
 use crate::types::outcome::CommandOutcome;
 
 /// The open requests of a process.
@@ -30,6 +32,7 @@ struct RequestWindow {
 struct OpenRequest {
     /// Allocated but not yet submitted.
     unclaimed: bool,
+    allocated_at: Option<Instant>,
     holds: u32,
     waiters: Vec<oneshot::Sender<CommandOutcome>>,
 }
@@ -65,11 +68,20 @@ impl RequestTracker {
 
     /// Allocates and opens the next request id.
     pub(crate) fn next(&self) -> RequestId {
+        let allocated_at = Some(environment::now());
         let mut window = self.window.lock();
         let request = window.id(self.node, window.next);
         window.next += 1;
-        window.open.insert(request, OpenRequest { unclaimed: true, ..OpenRequest::default() });
+        window.open.insert(
+            request,
+            OpenRequest { unclaimed: true, allocated_at, ..OpenRequest::default() },
+        );
         request
+    }
+
+    /// Returns when an open request was allocated. No leader has stamped it earlier.
+    pub(crate) fn allocated_at(&self, request: RequestId) -> Option<Instant> {
+        self.window.lock().open.get(&request)?.allocated_at
     }
 
     /// Returns the number of open requests.
