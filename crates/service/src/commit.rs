@@ -12,7 +12,7 @@ use std::time::Duration;
 use serverv2_base::traces::EventSpan;
 use serverv2_battle::host::BattleHost;
 use serverv2_battle::replica::InputResult;
-use serverv2_machine::{Command, Numbered, Rejection, Reply, ScopedKey};
+use serverv2_machine::{Command, Numbered, Rejection, Reply, RequestId, ScopedKey};
 use serverv2_raft::{ProposeError, log_limited};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
@@ -154,7 +154,15 @@ impl Service {
 
     /// Proposes a command and waits until this node has delivered its effects.
     pub(crate) async fn commit_and_deliver(&self, command: Command) -> Result<(), ProposeError> {
-        let request = self.cluster.next_request();
+        self.submit_and_deliver(self.cluster.next_request(), command).await
+    }
+
+    /// The same for a request that may have been submitted before.
+    pub(crate) async fn submit_and_deliver(
+        &self,
+        request: RequestId,
+        command: Command,
+    ) -> Result<(), ProposeError> {
         let committed = self.cluster.submit(request, command, None).await?;
         committed.outcome.map_err(ProposeError::Rejected)?;
         let mut delivered = self.delivered.clone();

@@ -8,7 +8,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_machine::limits::NODE_LOSS_GRACE_MIN_MS;
-use serverv2_machine::{Added, CloseSession, OpenSession, Player, Rejection, WallTime};
+use serverv2_machine::{
+    Added, CloseSession, OpenSession, Player, Rejection, RequestId, Tick, WallTime,
+};
 use serverv2_raft::{ProposeError, QUORUM_SILENCE_MAX, log_limited, next_poll};
 use tokio::sync::watch;
 use tracing::{debug, warn};
@@ -124,8 +126,8 @@ impl Service {
         false
     }
 
-    /// Commits `OpenSession`. It is idempotent, so it is retried if the outcome is unknown, but not for a socket that has
-    /// closed: that would take the session from its successor.
+    /// Commits `OpenSession`. It is retried if the outcome is unknown, but not for a socket that has closed: that would take
+    /// the session from its successor. Once this returns, no attempt can take effect any more.
     async fn open_session(
         &self,
         socket: &Arc<dyn Socket>,
@@ -142,9 +144,18 @@ impl Service {
             token_expires: Added(token.map(|it| WallTime(it.expires_ms))),
         };
         let command = self.accounts.open_session_command(open, account);
+        let mut undecided = None;
         let tries = tokio::time::timeout(OPEN_TIMEOUT, async {
             loop {
-                match self.commit_and_deliver(command.clone()).await {
+                let (request, _) = undecided.get_or_insert_with(|| {
+                    let request = self.cluster.next_request();
+                    (request, self.cluster.hold(request))
+                });
+                let result = self.submit_and_deliver(*request, command.clone()).await;
+                if !matches!(result, Err(ProposeError::Busy | ProposeError::Unknown)) {
+                    undecided = None;
+                }
+                match result {
                     // The session may already be closed again, unnoticed because of a gap in the effect feed.
                     Ok(()) => {
                         return self.has_session(socket).then_some(()).ok_or(OpenError::Other);
@@ -175,7 +186,23 @@ impl Service {
                 }
             }
         });
-        tries.await.unwrap_or(Err(OpenError::Other))
+        let opened = tries.await.unwrap_or(Err(OpenError::Other));
+        if let Some((request, _hold)) = undecided {
+            socket.state.was_isolated.store(true, Ordering::Relaxed);
+            socket.disconnect(DisconnectReason::NoSession);
+            self.cancel(request).await;
+        }
+        opened
+    }
+
+    /// Uses up a request's id with a command that does nothing, unless the request has been applied. An `OpenSession` that is
+    /// still under way could otherwise follow its `CloseSession`, and leave the session with a socket that is gone.
+    async fn cancel(&self, request: RequestId) {
+        while let Err(ProposeError::Busy | ProposeError::Unknown) =
+            self.cluster.submit(request, Tick.into(), None).await
+        {
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
     }
 
     fn has_session(&self, socket: &Client) -> bool {
