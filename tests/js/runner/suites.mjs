@@ -67,9 +67,10 @@ function commands(seed, isShare) {
     conformance('test', 1, 'pets'),
     { name: 'python', group: 'test', weight: 1, cwd: 'tests/py', command: [python, '-B', '-m', 'unittest', '-v'] },
     make('release', 'alerts', { weight: 4 }),
-    make('release', 'kubernetes-test', { needsRoot: true }),
+    // These unpack whole systems, which can stall every sync on the disk. Their weight keeps them from the cluster tests.
+    make('release', 'kubernetes-test', { needsRoot: true, weight: 4 }),
     make('release', 'proxy-test'),
-    make('release', 'package-test', { needsRoot: true, env: { PACKAGE_BINARY: process.env.SERVERV2_BIN } }),
+    make('release', 'package-test', { needsRoot: true, weight: 4, env: { PACKAGE_BINARY: process.env.SERVERV2_BIN } }),
     conformance('slow', 3, 'pets'),
     conformance('slow', 1, 'builtin'),
     make('release', `journey FOR=180s SEED=${seed}`),
