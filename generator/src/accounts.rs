@@ -106,6 +106,9 @@ impl Draw<'_> {
             token_expires: Added(
                 (self.machine.has_witnesses() && self.one_in(2)).then_some(expiry),
             ),
+            replaces: Added(
+                (self.machine.has_witnesses() && self.one_in(4)).then(|| id(self.of(["k0", "k1"]))),
+            ),
         }
     }
 

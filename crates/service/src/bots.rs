@@ -348,6 +348,7 @@ impl Service {
             client_chose_id: false,
             authenticated: true,
             token_expires: Default::default(),
+            replaces: Default::default(),
         };
         propose(&self.cluster, self.accounts.open_session_command(open, &account)).await
     }

@@ -133,17 +133,6 @@ impl Service {
         socket: &Arc<dyn Socket>,
         account: &Player,
     ) -> Result<(), OpenError> {
-        let has_witnesses = self.cluster.read(|machine, _| machine.has_witnesses()).value;
-        let token = socket.token.filter(|_| has_witnesses && socket.secret.is_none());
-        let open = OpenSession {
-            session: socket.session.clone(),
-            socket: socket.id.clone(),
-            address: socket.address.clone(),
-            client_chose_id: socket.client_chose_id,
-            authenticated: socket.is_proven(),
-            token_expires: Added(token.map(|it| WallTime(it.expires_ms))),
-        };
-        let command = self.accounts.open_session_command(open, account);
         let mut undecided = None;
         let tries = tokio::time::timeout(OPEN_TIMEOUT, async {
             loop {
@@ -151,7 +140,8 @@ impl Service {
                     let request = self.cluster.next_request();
                     (request, self.cluster.hold(request))
                 });
-                let result = self.submit_and_deliver(*request, command.clone()).await;
+                let command = self.accounts.open_session_command(self.opening_of(socket), account);
+                let result = self.submit_and_deliver(*request, command).await;
                 if !matches!(result, Err(ProposeError::Busy | ProposeError::Unknown)) {
                     undecided = None;
                 }
@@ -160,6 +150,8 @@ impl Service {
                     Ok(()) => {
                         return self.has_session(socket).then_some(()).ok_or(OpenError::Other);
                     }
+                    // Another socket has connected meanwhile, which this node now knows.
+                    Err(ProposeError::Rejected(Rejection::StaleInput)) => {}
                     // This process was marked dead and is rejoining under its next incarnation, which may not be known
                     // yet.
                     Err(ProposeError::Rejected(
@@ -193,6 +185,23 @@ impl Service {
             self.cancel(request).await;
         }
         opened
+    }
+
+    fn opening_of(&self, socket: &Client) -> OpenSession {
+        let known = self.cluster.read(|machine, _| {
+            let current = machine.session(&socket.session).map_or(&socket.id, |it| it.socket);
+            machine.has_witnesses().then(|| current.clone())
+        });
+        let token = socket.token.filter(|_| known.value.is_some() && socket.secret.is_none());
+        OpenSession {
+            session: socket.session.clone(),
+            socket: socket.id.clone(),
+            address: socket.address.clone(),
+            client_chose_id: socket.client_chose_id,
+            authenticated: socket.is_proven(),
+            token_expires: Added(token.map(|it| WallTime(it.expires_ms))),
+            replaces: Added(known.value),
+        }
     }
 
     /// Uses up a request's id with a command that does nothing, unless the request has been applied. An `OpenSession` that is

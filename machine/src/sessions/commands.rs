@@ -39,6 +39,9 @@ pub struct OpenSession {
     pub authenticated: bool,
     /// When the token expires, if that is the player's only proof.
     pub token_expires: Added<Option<WallTime>, DEFAULTS_LEVEL>,
+    /// The only socket that this one may replace: the session's as the proposing node knew it, or else this one. The command
+    /// of a node that was cut off thus cannot take the session from a later connection.
+    pub replaces: Added<Option<SocketId>, DEFAULTS_LEVEL>,
 }
 
 impl CommandHandler for OpenSession {
@@ -89,6 +92,11 @@ impl OpenSession {
         {
             // This is a retry, and a newer socket has connected since.
             return Ok(Opened { seat: machine.take_seat(ctx, &self.session, newer) });
+        }
+        if let Some((before, known)) = before.as_ref().zip(self.replaces.as_ref())
+            && ![known, &self.socket].contains(&&before.socket)
+        {
+            return Err(Rejection::StaleInput);
         }
         let session = Session {
             socket: self.socket.clone(),

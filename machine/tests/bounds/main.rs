@@ -88,6 +88,7 @@ impl Fixture {
                 client_chose_id: true,
                 authenticated: false,
                 token_expires: Default::default(),
+                replaces: Default::default(),
             });
         }
         keys

@@ -15,6 +15,7 @@ fn open(key: &SessionKey) -> OpenSession {
         client_chose_id: true,
         authenticated: false,
         token_expires: Default::default(),
+        replaces: Default::default(),
     }
 }
 

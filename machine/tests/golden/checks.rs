@@ -61,6 +61,7 @@ pub(crate) fn state_with_held_ticket() -> (Machine, MemoryRecords) {
             client_chose_id: true,
             authenticated: false,
             token_expires: Default::default(),
+            replaces: Default::default(),
         };
         let create = CreatePlayer { player: player(name), name: name.into() };
         commands.extend([create.into(), open.into(), join(name, pack, choice)]);

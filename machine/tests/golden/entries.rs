@@ -52,6 +52,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
                 client_chose_id: true,
                 authenticated: false,
                 token_expires: Default::default(),
+                replaces: Default::default(),
             }
             .into(),
         ),
@@ -147,6 +148,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
                     client_chose_id: false,
                     authenticated: true,
                     token_expires: Default::default(),
+                    replaces: Default::default(),
                 },
                 name: "Änn".into(),
             }

@@ -216,6 +216,7 @@ fn scripted_state_with(
                 client_chose_id,
                 authenticated,
                 token_expires: Default::default(),
+                replaces: Default::default(),
             }
             .into(),
         );
@@ -248,6 +249,7 @@ fn state_with_two_sockets() -> (Machine, MemoryRecords) {
             client_chose_id: true,
             authenticated: false,
             token_expires: Default::default(),
+            replaces: Default::default(),
         }
         .into()
     };
@@ -325,6 +327,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
             client_chose_id: true,
             authenticated: false,
             token_expires: Default::default(),
+            replaces: Default::default(),
         };
         apply(node, None, open.into());
     }

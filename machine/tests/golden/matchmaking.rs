@@ -156,6 +156,7 @@ impl World {
             client_chose_id: true,
             authenticated: false,
             token_expires: Default::default(),
+            replaces: Default::default(),
         });
     }
 

@@ -69,6 +69,7 @@ pub(crate) fn state_with_idle_game() -> (Machine, MemoryRecords) {
             client_chose_id: true,
             authenticated: true,
             token_expires: Default::default(),
+            replaces: Default::default(),
         };
         let create = CreatePlayer { player: player(name), name: name.into() };
         commands.extend([create.into(), open.into(), post(name, WantedOpponent::Anyone)]);

@@ -97,6 +97,7 @@ fn connect(name: &str) -> [Command; 2] {
         client_chose_id: true,
         authenticated: false,
         token_expires: Default::default(),
+        replaces: Default::default(),
     };
     [CreatePlayer { player: player(name), name: name.into() }.into(), open.into()]
 }

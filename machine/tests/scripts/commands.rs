@@ -176,8 +176,10 @@ impl World {
             "open" => {
                 let address = args.take_key("from").unwrap_or("default").into();
                 let expires = args.take_key("expires").map(number::<u64>).transpose()?;
+                let replaces = args.take_key("replaces").map(str::parse).transpose()?;
                 let flags: Vec<&str> = std::iter::from_fn(|| args.next_pos()).collect();
                 OpenSession {
+                    replaces: Added(replaces),
                     session,
                     socket,
                     address,

@@ -35,6 +35,7 @@ impl World {
                     client_chose_id: true,
                     authenticated: false,
                     token_expires: Default::default(),
+                    replaces: Default::default(),
                 };
                 OpenExternalSession { open, name: positional(args)?.into() }.into()
             }

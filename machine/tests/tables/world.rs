@@ -135,6 +135,7 @@ impl World {
             client_chose_id: true,
             authenticated: true,
             token_expires: Default::default(),
+            replaces: Default::default(),
         })
     }
 

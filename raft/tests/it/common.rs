@@ -60,6 +60,7 @@ pub(crate) fn connect(number: u8) -> OpenSession {
         client_chose_id: true,
         authenticated: false,
         token_expires: Default::default(),
+        replaces: Default::default(),
     }
 }
 

@@ -308,6 +308,7 @@ async fn create_replicated_battle(
             client_chose_id: true,
             authenticated: false,
             token_expires: Default::default(),
+            replaces: Default::default(),
         };
         cluster.propose(open, None).await.unwrap();
         cluster.propose(JoinQueue { session, socket, team, clocks }, None).await.unwrap();

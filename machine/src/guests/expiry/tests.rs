@@ -94,6 +94,7 @@ fn open(name: &str) -> OpenSession {
         client_chose_id: true,
         authenticated: true,
         token_expires: Default::default(),
+        replaces: Default::default(),
     }
 }
 

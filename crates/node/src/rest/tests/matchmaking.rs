@@ -60,6 +60,7 @@ impl RestTestNode {
                 client_chose_id: true,
                 authenticated: true,
                 token_expires: Default::default(),
+                replaces: Default::default(),
             };
             cluster.propose(open, None).await.unwrap();
         }
