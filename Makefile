@@ -234,6 +234,9 @@ chaos-clocks: server ## Aim faults at players who have seconds left, in the buil
 			$(UNLESS_UNKNOWN) || exit; \
 	done
 
+flood-test: server ## Play fifty battles beside every kind of flood. Needs an idle host.
+	$(WITH_SERVER) cargo test --locked --workspace --test it -- --ignored load::floods::
+
 netns-test: server ## Test the packet faults and the cleanup of chaos's netns mode. Needs root on Linux.
 	$(BUILD_CHAOS)
 	$(WITH_SERVER) CHAOS_BIN="$(CHAOS_BIN)" CHAOS_OUT="$(TARGET_DIR)/chaos/netns" \

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use super::{Battles, assert_serves_new_client, start_cluster_with_long_election_timeout};
 use crate::harness::cluster::TestCluster;
 use crate::harness::polling::PollingClient;
-use crate::harness::{Http, RawSocket, Server, cpu_permit, guest, raise_open_files};
+use crate::harness::{Http, RawSocket, Server, guest, raise_open_files};
 
 /// Maximum lasting memory growth per node from all floods together.
 const GROWTH_KIB_MAX: u64 = 160 * 1024;
@@ -42,8 +42,8 @@ const FLOODS: &[Flood] = &[
 ];
 
 #[tokio::test]
+#[ignore = "needs the whole host: make flood-test"]
 async fn fifty_battles_are_unaffected_by_floods() {
-    let _permit = cpu_permit().await;
     raise_open_files();
     let cluster = start_cluster_with_long_election_timeout().await;
     let terms = cluster.terms().await;
@@ -134,8 +134,7 @@ async fn accounts(server: &Server) {
     let round = || async {
         guest(server).await;
         let response = Http::new(server, Method::PUT, path).json(&rename).send().await;
-        // A saturated node may ask the flooder to try again.
-        assert!(matches!(response.status.as_u16(), 200 | 503), "{response:?}");
+        assert_eq!(response.status, 200, "{response:?}");
     };
     for _ in 0..10 {
         join_all((0..8).map(|_| round())).await;

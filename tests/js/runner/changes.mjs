@@ -16,7 +16,7 @@ const AREAS = [
   [/^crates\/battle\/src\/(host|replica|clocks)/, /\/it-slow (clocks|coordinators|replicas)::/],
   [/^(rules\/src|crates\/battle\/src\/scripted)/, /^conformance\/3-pets|^js\/rules\/(cluster|engines|nodejs|recovery|replays)\./],
   [/^platform\//, /^js\/rules\/(nodejs|portable)\./],
-  [/^crates\/(gateway|service)\//, /^conformance\/1-builtin|\/it-slow (announce|flood|heartbeat|limits|load|rate_limits|shared_address|tabs)::/],
+  [/^crates\/(gateway|service)\//, /^conformance\/1-builtin|^flood-test|\/it-slow (announce|flood|heartbeat|limits|load|rate_limits|shared_address|tabs)::/],
   [/^crates\/stores\/src\/redis/, /\/it-slow redis::/],
   [/^crates\/stores\/src\/(?!redis)/, /^js\/(expiry|migrate)\.|\/it-slow (database|reports)::/],
   [/^crates\/node\/src\/(rest|mail)/, /^js\/documents\.|\/it-slow (access|email|openapi|personal)::/],

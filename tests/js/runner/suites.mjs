@@ -67,10 +67,9 @@ function commands(seed, isShare) {
     conformance('test', 1, 'pets'),
     { name: 'python', group: 'test', weight: 1, cwd: 'tests/py', command: [python, '-B', '-m', 'unittest', '-v'] },
     make('release', 'alerts', { weight: 4 }),
-    // These unpack whole systems, which can stall every sync on the disk. Their weight keeps them from the cluster tests.
-    make('release', 'kubernetes-test', { needsRoot: true, weight: 4 }),
+    make('release', 'kubernetes-test', { needsRoot: true }),
     make('release', 'proxy-test'),
-    make('release', 'package-test', { needsRoot: true, weight: 4, env: { PACKAGE_BINARY: process.env.SERVERV2_BIN } }),
+    make('release', 'package-test', { needsRoot: true, env: { PACKAGE_BINARY: process.env.SERVERV2_BIN } }),
     conformance('slow', 3, 'pets'),
     conformance('slow', 1, 'builtin'),
     make('release', `journey FOR=180s SEED=${seed}`),
@@ -91,6 +90,7 @@ function commands(seed, isShare) {
     // These run alone, because a busy host makes them inconclusive.
     make('slow', 'bugs', { compiles: true, weight: CAPACITY, env: { BUGS: isShare ? `--rotate ${seed}` : '' } }),
     make('slow', `chaos-clocks SEED=${seed} UNKNOWN=fine`, { name: 'chaos-clocks', compiles: true, weight: CAPACITY }),
+    make('slow', 'flood-test', { compiles: true, weight: CAPACITY }),
     make('slow', 'netns-test', { compiles: true, weight: CAPACITY, needsRoot: true }),
     make('release', 'outage', { compiles: true, weight: CAPACITY, env: { OUTAGE: '20 30 10' } }),
     make('release', `chaos-conclusive SEED=${seed}`, { name: 'chaos', compiles: true, weight: CAPACITY }),
