@@ -2,15 +2,25 @@
 //!
 //! The reader gets the messages before they are committed, so a report can be read without a quorum.
 
+mod unstored;
+
 use std::sync::Arc;
+use std::time::Instant;
 
 use serverv2_battle::engines::Engines;
-use serverv2_machine::{Blob, MissingReason, Rendered, ReportId, ReportMessages, ReportsView};
+use serverv2_machine::{
+    Blob, Digest, MissingReason, Rendered, ReportId, ReportMessages, ReportsView,
+};
 use serverv2_raft::Cluster;
 use tokio::sync::{Mutex, oneshot};
+use tokio::task::spawn_blocking;
 
+use self::unstored::{Outcome, Unstored};
 use super::rendering::{RenderError, ReplaySource, render};
 use super::{ReportCounters, proposer};
+
+/// A replay that this node could not finish is not tried again for this multiple of the time that it took.
+const PAUSE_FACTOR: u32 = 10;
 
 /// Reads the messages of reports in the cluster's records.
 pub(super) struct DeferredReports {
@@ -18,7 +28,7 @@ pub(super) struct DeferredReports {
     engines: Engines,
     counters: Arc<ReportCounters>,
     /// Held until a report is rendered and stored. Readers therefore use at most one core, and replay a battle once.
-    turn: Arc<Mutex<()>>,
+    turn: Arc<Mutex<Unstored>>,
 }
 
 impl DeferredReports {
@@ -37,7 +47,7 @@ impl DeferredReports {
         if stored != Err(ReportMessages::Deferred) {
             return stored;
         }
-        let turn = self.turn.clone().lock_owned().await;
+        let mut turn = self.turn.clone().lock_owned().await;
         let found = self.cluster.read(|_, records| {
             let view = ReportsView::new(records);
             let deferred = view.deferred(id)?;
@@ -50,29 +60,39 @@ impl DeferredReports {
             (self.cluster.clone(), self.engines.clone(), self.counters.clone());
         let (reader, result) = oneshot::channel();
         tokio::spawn(async move {
-            let (room, pack) = (battle.room, battle.setup.pack.clone());
-            let replay =
-                tokio::task::spawn_blocking(move || render(&engines, &battle, digest, None));
-            let Ok(rendered) = replay.await else { return };
-            if matches!(rendered, Err(RenderError::NoProcess(_)))
-                || rendered.is_err() && serverv2_battle::engines::lacks_engine(&pack)
-            {
-                // Another node, or a later attempt, can still render it.
-                let _ = reader.send(Err(ReportMessages::Pending));
-                return;
-            }
-            let rendered = rendered.map_err(|error| error.log(room));
-            let _ = reader.send(rendered.clone().map_err(ReportMessages::Missing));
-            let stored = match rendered {
-                Ok(bytes) => Rendered::Messages(Blob(bytes.into())),
-                Err(reason) => {
-                    counters.missing(reason);
-                    Rendered::Nothing(reason)
+            let (room, setup) = (battle.room, battle.setup.clone());
+            let outcome = match turn.take(room, &setup, Instant::now()) {
+                Some(outcome) => outcome,
+                None => match spawn_blocking(move || replay(&engines, &battle, digest)).await {
+                    Ok(outcome) => {
+                        if let Outcome::Rendered(Err(reason)) = outcome {
+                            counters.missing(reason);
+                        }
+                        outcome
+                    }
+                    Err(_) => return,
+                },
+            };
+            let is_stored = match &outcome {
+                Outcome::Postponed(_) => {
+                    let _ = reader.send(Err(ReportMessages::Pending));
+                    false
+                }
+                Outcome::Rendered(rendered) => {
+                    let _ = reader.send(rendered.clone().map_err(ReportMessages::Missing));
+                    let stored = match rendered {
+                        Ok(bytes) => Rendered::Messages(Blob(bytes.clone().into())),
+                        Err(reason) => Rendered::Nothing(*reason),
+                    };
+                    let _ = proposer::store(&cluster, room, stored).await;
+                    cluster
+                        .read(|_, records| ReportsView::new(records).deferred(id).is_none())
+                        .value
                 }
             };
-            // If this fails, the next reader replays the battle again.
-            let _ = proposer::store(&cluster, room, stored).await;
-            drop(turn);
+            if !is_stored {
+                turn.keep(room, setup, outcome);
+            }
         });
         result.await.unwrap_or(Err(ReportMessages::Missing(MissingReason::ReplayFailed)))
     }
@@ -85,4 +105,16 @@ impl DeferredReports {
         });
         found.value
     }
+}
+
+fn replay(engines: &Engines, battle: &ReplaySource, digest: Digest) -> Outcome {
+    let began = Instant::now();
+    let rendered = render(engines, battle, digest, None);
+    if matches!(rendered, Err(RenderError::NoProcess(_)))
+        || rendered.is_err() && serverv2_battle::engines::lacks_engine(&battle.setup.pack)
+    {
+        // Another node, or a later attempt, can still render it.
+        return Outcome::Postponed(Instant::now() + began.elapsed() * PAUSE_FACTOR);
+    }
+    Outcome::Rendered(rendered.map_err(|error| error.log(battle.room)))
 }
