@@ -71,6 +71,11 @@ pub fn decode(previous: &str, result: &[u8]) -> Option<String> {
     String::from_utf8(document).ok()
 }
 
+/// Returns the state in a document.
+pub fn state_of(document: &str) -> Option<&str> {
+    document.splitn(3, '\n').nth(2)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -132,10 +132,10 @@ impl Recorder {
         self.messages.lock().len() > self.bytes_max
     }
 
-    /// Stops recording. Returns `None` if the messages have exceeded the limit.
+    /// Stops recording. Returns `None` if the messages have exceeded the limit, or the replica lacks the record.
     pub fn finish(self, replica: &mut Replica) -> Option<Recording> {
         replica.stop_observing();
-        if self.is_full() {
+        if self.is_full() || !replica.has_history() {
             return None;
         }
         let mut messages = std::mem::take(&mut *self.messages.lock());

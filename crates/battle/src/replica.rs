@@ -158,6 +158,8 @@ pub struct Replica {
     broken: bool,
     /// Whether the node has met trouble in the middle of an input.
     is_incomplete: bool,
+    /// Unset if it began at a checkpoint that lacks the earlier calls of the rules.
+    has_history: bool,
 }
 
 impl Replica {
@@ -201,6 +203,7 @@ impl Replica {
             last_step: LastStep::default(),
             broken: false,
             is_incomplete: false,
+            has_history: true,
         })
     }
 

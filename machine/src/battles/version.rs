@@ -82,6 +82,12 @@ impl BattleVersion {
         self.0 >= DEFAULTS_LEVEL
     }
 
+    /// Whether checkpoints leave out the battle's history, and replicated states get them too. Earlier releases cannot
+    /// load those.
+    pub fn has_short_checkpoints(self) -> bool {
+        self.0 >= DEFAULTS_LEVEL
+    }
+
     /// Whether a mistake in the rules, such as lost data or a broken `validate`, fails the battle and leaves it unrated.
     pub fn is_strict(self) -> bool {
         self.0 >= DEFAULTS_LEVEL

@@ -13,15 +13,22 @@ use flate2::write::DeflateEncoder;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_machine::limits::CHECKPOINT_BYTES_MAX;
-use serverv2_machine::{BattleSetup, Checkpoint, Digest, PerSeat, RoomId, RuleSetId};
+use serverv2_machine::{
+    BattleSetup, BattleVersion, Checkpoint, Digest, PerSeat, RoomId, RuleSetId,
+};
 use serverv2_raft::log_limited;
 
 use super::fanout::SavedFanout;
 use super::missed::SavedHistory;
 use super::{InputResult, REPLAY_CPU_FACTOR, Replica};
-use crate::engine::{BattleEngine, SetupError};
+use crate::engine::{BattleEngine, ChoiceResult, SetupError};
 
-const FORMAT: u8 = 1;
+/// The format of a battle that began below feature level 15. It has the result of every input, and every call of the rules.
+const WHOLE_FORMAT: u8 = 1;
+/// The format of any later battle. It has only the latest of both, so its size does not depend on the battle's length.
+const SHORT_FORMAT: u8 = 2;
+/// Number of those results. Only a retried request asks for one, and an older input counts as an accepted choice.
+const RESULTS_KEPT: usize = 256;
 /// Maximum size of the inflated JSON, in bytes.
 const TEXT_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
@@ -30,6 +37,9 @@ struct SavedReplica {
     battle: Box<RawValue>,
     #[serde(rename = "stage")]
     fanout: SavedFanout,
+    /// Number of inputs before those of `results`.
+    #[serde(default)]
+    earlier: u16,
     results: Vec<InputResult>,
     /// Number of optional inputs, such as a repeated `ready`, that each seat has used.
     optional: PerSeat<u32>,
@@ -43,8 +53,8 @@ struct SavedReplica {
 }
 
 impl SavedReplica {
-    fn encode(&self) -> Option<Vec<u8>> {
-        let mut encoder = DeflateEncoder::new(vec![FORMAT], Compression::new(3));
+    fn encode(&self, format: u8) -> Option<Vec<u8>> {
+        let mut encoder = DeflateEncoder::new(vec![format], Compression::new(3));
         encoder.write_all(&serde_json::to_vec(self).ok()?).ok()?;
         encoder.finish().ok()
     }
@@ -63,20 +73,25 @@ impl Replica {
         battle: Box<RawValue>,
         bytes_max: usize,
     ) -> Option<Checkpoint> {
+        let (format, earlier) = match BattleVersion::of(&self.setup).has_short_checkpoints() {
+            true => (SHORT_FORMAT, self.results.len().saturating_sub(RESULTS_KEPT)),
+            false => (WHOLE_FORMAT, 0),
+        };
         let mut saved = SavedReplica {
             battle,
             fanout: self.fanout.save(),
-            results: self.results.clone(),
+            earlier: earlier.try_into().ok()?,
+            results: self.results[earlier..].to_vec(),
             optional: self.optional,
             digests: self.digests.clone(),
             prompts: self.prompts,
             renewals: self.renewals,
             timed_out: self.timed_out,
         };
-        let mut bytes = saved.encode()?;
+        let mut bytes = saved.encode(format)?;
         if bytes.len() > bytes_max {
             saved.fanout.history = SavedHistory::default();
-            bytes = saved.encode()?;
+            bytes = saved.encode(format)?;
         }
         Some(Checkpoint { after: self.last_input(), bytes })
     }
@@ -104,8 +119,13 @@ impl Replica {
         }
     }
 
+    /// Whether the battle's [record](crate::engine::Battle::record) is known. Otherwise only a replay from the start has it.
+    pub(crate) fn has_history(&self) -> bool {
+        self.has_history
+    }
+
     pub(crate) fn load(&mut self, bytes: &[u8]) -> Result<(), String> {
-        let Some((&FORMAT, deflated)) = bytes.split_first() else {
+        let [format @ (WHOLE_FORMAT | SHORT_FORMAT), deflated @ ..] = bytes else {
             return Err("unknown checkpoint format".to_owned());
         };
         let text = BufReader::new(DeflateDecoder::new(deflated).take(TEXT_BYTES_MAX));
@@ -113,6 +133,7 @@ impl Replica {
         let SavedReplica {
             battle,
             fanout,
+            earlier,
             results,
             optional,
             digests,
@@ -123,7 +144,10 @@ impl Replica {
         self.battle.load(&battle)?;
         self.fanout.load(fanout)?;
         self.ready = self.ready.map_seats(|_| true);
-        (self.results, self.optional, self.timed_out) = (results, optional, timed_out);
+        self.results = vec![InputResult::Choice(ChoiceResult::Accepted); earlier.into()];
+        self.results.extend(results);
+        self.has_history = *format == WHOLE_FORMAT;
+        (self.optional, self.timed_out) = (optional, timed_out);
         (self.digests, self.prompts, self.progress) = (digests, prompts, self.battle.progress());
         self.renewals = renewals;
         self.note_checkpoint();

@@ -80,6 +80,8 @@ impl Replica {
     pub(super) fn compare_checkpoint(&mut self, inputs: &[NumberedInput]) {
         let last_step =
             inputs.iter().take(self.results.len()).rfind(|it| it.owned_step().is_some());
+        // A replicated state has no fingerprint.
+        let last_step = last_step.and_then(|it| it.owned_step()?.fingerprint.events.and(Some(it)));
         if let Some((step, owned)) = last_step.zip(self.battle.owned_mut()) {
             owned.compare_views(step);
         }

@@ -114,6 +114,8 @@ pub(super) struct ScriptedBattle {
     views: Mutex<ViewCache>,
     /// The rules' total CPU time at the last checkpoint.
     saved_at: Duration,
+    /// Number of the last step in the last checkpoint of a replicated state.
+    saved_input: u32,
     /// The calls so far, for replay by the rules' authors.
     call_log: CallLog,
     /// Log time and wall time at the start. The rules' clock follows log time, offset so that it shows real dates.
@@ -173,6 +175,7 @@ impl ScriptedBattle {
             last: (0, 0),
             views: Mutex::default(),
             saved_at: Duration::ZERO,
+            saved_input: 0,
             call_log: CallLog::default(),
             started_at: (setup.at, setup.wall),
             verification: Verification::default(),

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
 use serde_json::value::RawValue;
+use serverv2_machine::limits::SEATS_MAX;
 use serverv2_rules::form::{EarlierChoices, OPTIONAL};
 use serverv2_rules::record::{Record, Step, StepAction, StepTime};
 use serverv2_rules::rng::BattleSeed;
@@ -15,8 +17,16 @@ const EARLIER_CHOICES_MAX: usize = 16;
 /// The calls that have advanced a scripted battle.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct CallLog {
+    /// `None` before the start, and if steps are missing.
     start: Option<StepTime>,
     steps: Vec<Step>,
+}
+
+fn required_choice(step: &Step) -> Option<&Json> {
+    match &step.action {
+        StepAction::Choose(choice) if choice.get(OPTIONAL).is_none() => Some(choice),
+        _ => None,
+    }
 }
 
 impl CallLog {
@@ -46,18 +56,25 @@ impl CallLog {
     pub(super) fn earlier_choices(&self, seat: usize) -> EarlierChoices {
         let latest = |is_own: bool| {
             let steps = self.steps.iter().rev().filter(|it| (it.seat == seat) == is_own);
-            let choices = steps.filter_map(|step| match &step.action {
-                StepAction::Choose(choice) if choice.get(OPTIONAL).is_none() => {
-                    Some(choice.clone())
-                }
-                _ => None,
-            });
-            choices.take(EARLIER_CHOICES_MAX).collect()
+            steps.filter_map(required_choice).take(EARLIER_CHOICES_MAX).cloned().collect()
         };
         EarlierChoices { own: latest(true), others: latest(false) }
     }
 
-    /// Returns the complete record, or `None` if the battle has not started.
+    /// Returns a log with only the steps that [`Self::earlier_choices`] needs.
+    pub(super) fn shortened(&self) -> Self {
+        let mut counts = [0; SEATS_MAX];
+        let choices = self.steps.iter().rev().filter(|it| required_choice(it).is_some());
+        let latest = choices.filter(|it| {
+            counts[it.seat] += 1;
+            counts[it.seat] <= EARLIER_CHOICES_MAX
+        });
+        let mut steps: Vec<Step> = latest.cloned().collect();
+        steps.reverse();
+        Self { start: None, steps }
+    }
+
+    /// Returns the complete record, or `None` if the battle has not started or steps are missing.
     pub(super) fn record(
         &self,
         pool: &Arc<Pool>,

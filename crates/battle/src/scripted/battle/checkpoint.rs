@@ -1,4 +1,5 @@
-//! Checkpoints of scripted battles whose rules export `save` and `load`, and copies of a battle without its rules' state.
+//! Checkpoints of scripted battles whose rules export `save` and `load` or replicate their state, and copies of a battle
+//! without its rules' state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,11 +8,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::PerSeat;
 use serverv2_raft::log_limited;
+use serverv2_rules::record::StepTime;
+use serverv2_rules::result_codec;
 use serverv2_rules::rng::input_seed;
 
 use super::super::call_log::CallLog;
 use super::super::describe_error;
-use super::calls::call_context;
+use super::calls::{NEXT_CALL, call_context};
 use super::ends::Timeouts;
 use super::leavers::Departures;
 use super::results::Results;
@@ -24,14 +27,21 @@ const INTERVAL: Duration = Duration::from_millis(5);
 /// The interval is at least this multiple of the cost of the last `save`, so that saving adds at most 5 %. A battle
 /// that has not been saved yet goes by the other battles of its rules.
 const INTERVAL_PER_SAVE: u32 = 20;
+/// Number of inputs between two checkpoints of a replicated state. A rebuild decodes the state after each later step.
+const STATE_INTERVAL: u32 = 256;
+/// The same for a correspondence battle, which is rebuilt for almost every move.
+const CORRESPONDENCE_STATE_INTERVAL: u32 = 8;
 
 /// All state of a running battle that inputs change.
 #[derive(Serialize, Deserialize)]
 struct SavedBattle {
-    /// `None` in a copy, which is never stored.
+    /// What the rules' `save` has returned. `None` in a copy, and if they replicate their state.
     rules: Option<Box<RawValue>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     results: Option<Results>,
+    /// Whether the rules continue from the state in `results`. In a copy, which is never stored, they do not.
+    #[serde(default)]
+    has_state: bool,
     #[serde(default)]
     has_owner: bool,
     #[serde(default)]
@@ -61,11 +71,10 @@ struct SavedBattle {
 impl ScriptedBattle {
     /// See [`Battle::save_if_due`](super::Battle::save_if_due).
     pub(super) fn saved(&mut self) -> Option<Box<RawValue>> {
-        // Applying the stored results of all steps is quicker than any call to the rules.
-        if self.results.is_some() {
-            return None;
-        }
         let is_running = self.is_savable() && self.can_call_rules();
+        if self.results.is_some() {
+            return is_running.then(|| self.saved_with_state())?;
+        }
         let battle_handle = self.battle_handle.get_mut();
         let (before, save_cost) = (battle_handle.cpu(), battle_handle.save_cost());
         // A correspondence battle is rebuilt for almost every move, which costs more than saving it.
@@ -88,7 +97,35 @@ impl ScriptedBattle {
             let error = describe_error(error, self.pool.bundle());
             log_limited!(warn, ""; fault = error, "the rules' save() failed");
         });
-        self.to_saved(Some(rules.ok()?))
+        let rules = Some(rules.ok()?);
+        to_raw_value(&SavedBattle { rules, call_log: self.calls_to_save(), ..self.to_saved() }).ok()
+    }
+
+    /// Returns the checkpoint of a replicated state, if one is due. It needs no call.
+    fn saved_with_state(&mut self) -> Option<Box<RawValue>> {
+        let interval = match self.clocks.is_correspondence() {
+            true => CORRESPONDENCE_STATE_INTERVAL,
+            false => STATE_INTERVAL,
+        };
+        let input = self.last.0 % NEXT_CALL;
+        if !self.version.has_short_checkpoints() || input < self.saved_input + interval {
+            return None;
+        }
+        self.saved_input = input;
+        let call_log = self.calls_to_save();
+        to_raw_value(&SavedBattle { has_state: true, call_log, ..self.to_saved() }).ok()
+    }
+
+    fn calls_to_save(&self) -> CallLog {
+        match self.version.has_short_checkpoints() {
+            true => self.call_log.shortened(),
+            false => self.call_log.clone(),
+        }
+    }
+
+    /// See [`OwnedBattle::copy`](crate::engine::owned::OwnedBattle::copy).
+    pub(super) fn copied(&self) -> Option<Box<RawValue>> {
+        to_raw_value(&self.to_saved()).ok()
     }
 
     /// Whether [`SavedBattle`] holds all of the battle's state.
@@ -96,8 +133,11 @@ impl ScriptedBattle {
         self.status == Lifecycle::On && self.error.is_none() && self.departures.due.is_empty()
     }
 
-    pub(super) fn to_saved(&self, rules: Option<Box<RawValue>>) -> Option<Box<RawValue>> {
-        let saved = SavedBattle {
+    /// Returns all but the rules' state and the calls.
+    fn to_saved(&self) -> SavedBattle {
+        SavedBattle {
+            rules: None,
+            has_state: false,
             results: self.results.clone(),
             has_owner: self.ownership.has_owner,
             is_suspended: self.ownership.is_suspended,
@@ -112,10 +152,17 @@ impl ScriptedBattle {
             private_count: Some(self.private_count),
             departures: self.departures.clone(),
             last: self.last,
-            call_log: rules.as_ref().map(|_| self.call_log.clone()).unwrap_or_default(),
-            rules,
-        };
-        to_raw_value(&saved).ok()
+            call_log: CallLog::default(),
+        }
+    }
+
+    /// Continues the rules from the state after the last step.
+    fn load_state(&mut self, (draw, at): (u32, u64)) -> Result<(), String> {
+        let results = serde_json::to_value(&self.results).map_err(|error| error.to_string())?;
+        let state = results["document"].as_str().and_then(result_codec::state_of);
+        let state = state.ok_or("the checkpoint has no state")?;
+        self.saved_input = draw % NEXT_CALL;
+        self.set_state(state, StepTime { draw, at }).map_err(|error| error.to_string())
     }
 
     fn load_rules(
@@ -146,6 +193,7 @@ impl ScriptedBattle {
         let SavedBattle {
             rules,
             results,
+            has_state,
             has_owner,
             is_suspended,
             mut clocks,
@@ -163,7 +211,10 @@ impl ScriptedBattle {
         } = serde_json::from_str(saved.get()).map_err(|error| error.to_string())?;
         match rules {
             Some(rules) => self.load_rules(&rules, last, &offers)?,
-            None => (self.ownership.lacks_rules, self.results) = (true, results),
+            None => (self.ownership.lacks_rules, self.results) = (!has_state, results),
+        }
+        if has_state {
+            self.load_state(last)?;
         }
         (self.ownership.has_owner, self.ownership.is_suspended) = (has_owner, is_suspended);
         self.status = Lifecycle::On;

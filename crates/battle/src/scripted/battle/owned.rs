@@ -386,6 +386,6 @@ impl OwnedBattle for ScriptedBattle {
     }
 
     fn copy(&self) -> Option<Box<RawValue>> {
-        (self.ownership.has_owner && self.is_savable()).then(|| self.to_saved(None))?
+        (self.ownership.has_owner && self.is_savable()).then(|| self.copied())?
     }
 }

@@ -7,6 +7,7 @@ use crate::engine::owned::{Intent, NoStep, PreparedStep};
 use crate::engine::{CallContext, Selection};
 use crate::replica::Choice;
 
+mod checkpoints;
 mod limits;
 mod prompts;
 
