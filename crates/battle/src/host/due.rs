@@ -77,16 +77,19 @@ impl Worker {
                         Some(Due::Deadline) => deadlines.push(id),
                         Some(Due::Command(command)) => {
                             if let Command::FailBattle(failed) = &command {
-                                let record = room.replica.battle().record();
-                                if previous.is_none_or(|(after, _)| after != failed.after) {
+                                let is_new = previous.is_none_or(|(it, _)| it != failed.after);
+                                if is_new {
                                     count(&self.errors.failed);
                                 }
-                                failed::save_failure(
-                                    self.engines.failures_dir(),
-                                    id,
-                                    &failed.why,
-                                    record,
-                                );
+                                if room.replica.has_history() {
+                                    let record = room.replica.battle().record();
+                                    let dir = self.engines.failures_dir();
+                                    failed::save_failure(dir, id, &failed.why, record);
+                                } else if is_new {
+                                    let node = (cluster.clone(), self.engines.clone());
+                                    let why = failed.why.to_string();
+                                    self.runtime.spawn(failed::save_after_replay(node, id, why));
+                                }
                             }
                             due.push(command);
                         }

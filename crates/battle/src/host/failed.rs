@@ -5,7 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serverv2_machine::RoomId;
+use serverv2_raft::Cluster;
+use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
 use tracing::{error, warn};
+
+use super::owned::{RebuildError, Source};
+use crate::engines::Engines;
 
 /// Maximum number of saved files. The oldest are deleted first.
 const FILES_MAX: usize = 100;
@@ -27,6 +33,29 @@ pub(super) fn save_failure(dir: Option<&Path>, room: RoomId, why: &str, record: 
             error!(room.id = %room, %why, "the rules failed, ending the battle");
         }
     }
+}
+
+/// Like [`save_failure`], for a battle whose replica began at a checkpoint, so that only a replay has its recording.
+pub(super) async fn save_after_replay(
+    (cluster, engines): (Cluster, Engines),
+    room: RoomId,
+    why: String,
+) {
+    /// Many battles may fail together, and their replays take at most one core.
+    static REPLAYING: Mutex<()> = Mutex::const_new(());
+    // The room is removed in a few seconds.
+    let source = spawn_blocking(move || Source::read(&cluster, room, u32::MAX)).await;
+    let source = source.ok().flatten();
+    let turn = REPLAYING.lock().await;
+    spawn_blocking(move || {
+        let _turn = turn;
+        let record = source.and_then(|source| match source.replay(&engines, None) {
+            Ok(replica) => replica.battle().record(),
+            Err(RebuildError::Diverged(replica)) => replica.battle().record(),
+            Err(_) => None,
+        });
+        save_failure(engines.failures_dir(), room, &why, record);
+    });
 }
 
 fn write(dir: &Path, file: &Path, record: &str) -> io::Result<()> {

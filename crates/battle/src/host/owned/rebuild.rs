@@ -21,7 +21,7 @@ use crate::replica::Replica;
 
 /// What a replica is built from.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Source {
+pub(in crate::host) struct Source {
     pub(super) room: RoomId,
     pub(super) setup: Arc<BattleSetup>,
     pub(super) rule_set: Option<RuleSetId>,
@@ -30,7 +30,7 @@ pub(super) struct Source {
 }
 
 /// The reason why a replay has given no usable replica.
-pub(super) enum RebuildError {
+pub(in crate::host) enum RebuildError {
     /// This node cannot run the rules now.
     NoProcess(String),
     /// The replay differs from what the players saw. The replica has that error.
@@ -41,7 +41,7 @@ pub(super) enum RebuildError {
 
 impl Source {
     /// Reads a room up to the input with this number.
-    pub(super) fn read(cluster: &Cluster, id: RoomId, until: u32) -> Option<Self> {
+    pub(in crate::host) fn read(cluster: &Cluster, id: RoomId, until: u32) -> Option<Self> {
         let read = cluster.read(|machine, records| {
             let room = machine.room(id)?;
             Some(Self {
@@ -69,7 +69,7 @@ impl Source {
     }
 
     /// Replays the inputs, from this checkpoint or from the start.
-    pub(super) fn replay(
+    pub(in crate::host) fn replay(
         &self,
         engines: &Engines,
         checkpoint: Option<&Checkpoint>,
