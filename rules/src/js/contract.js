@@ -201,6 +201,22 @@
     return true;
   }
 
+  /** Whether no object of a state is in two places or has a `toJSON`. It notes no paths, and so is quick. @param {any} state */
+  function isTree(state) {
+    const objects = new Set([state]);
+    for (const object of objects) {
+      if (typeof object.toJSON === 'function') return false;
+      const members = values(object);
+      for (let at = members.length; at-- > 0; ) {
+        const member = members[at];
+        if (typeof member !== 'object' || member === null) continue;
+        if (objects.has(member)) return false;
+        objects.add(member);
+      }
+    }
+    return true;
+  }
+
   /** @param {any} root @param {string[]} path */
   const valueAt = (root, path) => path.reduce((parent, key) => parent?.[key], root);
 
@@ -210,6 +226,7 @@
    * @returns {{ shared: string[][][], dates: string[][] }} The paths of each object that is in several places, and of each `Date`.
    */
   function survey(state) {
+    if (isTree(state)) return { shared: [], dates: [] };
     /** @type {Map<any, string[][]>} */
     const places = new Map([[state, [[]]]]);
     const [shared, dates] = [[], []];
@@ -288,13 +305,15 @@
    * Serialises a value that must be JSON.
    * @param {unknown} value
    * @param {string} what Names the value in errors and warnings.
-   * @param {Strictness | null} strictness `null` skips the search for losses, which is slow.
+   * @param {Strictness | null} strictness `null` skips the search for losses.
    * @returns {string}
    */
   function json(value, what, strictness) {
     let text;
     try {
-      text = strictness === null ? stringify(value) : stringify(value, lossDetector(what, strictness));
+      text = stringify(value);
+      // A replacer is many times slower than the quick search, and finds nothing in plain data.
+      if (strictness !== null && !(isObject(value) && isPlainData(value))) text = stringify(value, lossDetector(what, strictness));
     } catch (error) {
       throw new TypeError(`${what} cannot be serialised as JSON: ${error?.message}`);
     }
