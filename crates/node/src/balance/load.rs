@@ -2,6 +2,7 @@
 //!
 //! A battle's load follows its start by a player's thinking time. The limit therefore builds on a lagging average of the
 //! number of battles, so that those which have just started use up the capacity that is still measured as free.
+//! The averages would remember a burst for half a minute, so they start again once it is over.
 
 /// The load up to which a node takes new battles.
 const LOAD_TARGET: f64 = 0.91;
@@ -21,6 +22,10 @@ const BUSY_SECOND_CAPACITY: f64 = 2.0;
 const BUILT_IN_LIMIT_MIN: f64 = 50.0;
 /// A node with capacity for this many more battles has no limit, so that it need not commit changes.
 const AMPLE_CAPACITY: f64 = 2_000.0;
+/// A burst is an average load above this. It is over after so many seconds below this share of that average.
+const BURST_LOAD: f64 = 0.45;
+const CALM_SECONDS: usize = 3;
+const CALM_SHARE: f64 = 0.6;
 
 /// One second of a node's work. Times are in seconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,6 +54,10 @@ pub(super) struct Load {
     battles: f64,
     choice_cost: Option<f64>,
     pub(super) last: Sample,
+    /// The load and the latency of the latest samples.
+    recent: [(f64, f64); CALM_SECONDS],
+    /// Whether the last sample has shown that a burst is over.
+    has_calmed: bool,
 }
 
 fn approach(average: &mut f64, value: f64, weight: f64) {
@@ -60,6 +69,7 @@ impl Load {
         approach(&mut self.ratio, sample.load.min(1.0), 0.25);
         approach(&mut self.long_ratio, sample.load.min(1.0), 0.12);
         approach(&mut self.latency, sample.latency, 0.25);
+        self.forget_burst(&sample);
         // The closer the node is to its capacity, the longer it waits for the load of new battles.
         let is_filling =
             sample.battles > self.battles && sample.load.max(self.ratio) > LOAD_OF_BATTLES;
@@ -71,6 +81,21 @@ impl Load {
             approach(cost, measured, sample.choices / (sample.choices + 20.0));
         }
         self.last = sample;
+    }
+
+    /// Lowers the averages to the highest of the latest samples, if all of those are far below them.
+    fn forget_burst(&mut self, sample: &Sample) {
+        self.recent.rotate_right(1);
+        self.recent[0] = (sample.load, sample.latency);
+        let load = self.recent.iter().map(|it| it.0).fold(0.0, f64::max);
+        let latency = self.recent.iter().map(|it| it.1).fold(0.0, f64::max);
+        self.has_calmed =
+            self.long_ratio > BURST_LOAD && load < CALM_SHARE * self.long_ratio.max(self.ratio);
+        if self.has_calmed {
+            (self.ratio, self.long_ratio) = (load, load);
+            self.latency = self.latency.min(latency);
+            self.battles = self.battles.min(sample.battles);
+        }
     }
 
     /// Returns the number of battles that the node could add to its average. It is negative if there are too many.
@@ -109,8 +134,10 @@ impl Load {
             {
                 return committed;
             }
-            // Thousands of tickets may be waiting, and a new process has measured nothing yet.
-            wanted = wanted.min(limit.max(now) * 1.5 + 4.0);
+            // Thousands of tickets may be waiting, and a new process has measured nothing yet. After a burst, it has.
+            if !self.has_calmed {
+                wanted = wanted.min(limit.max(now) * 1.5 + 4.0);
+            }
         }
         (wanted - now < AMPLE_CAPACITY).then_some(wanted as u32)
     }
@@ -150,6 +177,32 @@ mod tests {
             let share = f64::from(admitted(1_000_000, cost, interval)) * cost / interval;
             assert!((0.7..1.1).contains(&share), "{share} with {cost} s every {interval} s");
         }
+    }
+
+    #[test]
+    fn burst_is_forgotten_after_three_calm_seconds() {
+        let busy = Sample {
+            load: 1.0,
+            latency: 0.5,
+            battles: 6.0,
+            choices: 200.0,
+            rules_cpu: 0.8,
+            cores: 1.0,
+            is_scripted: true,
+        };
+        let calm = Sample { load: 0.1, latency: 0.01, choices: 0.0, rules_cpu: 0.0, ..busy };
+        let (mut load, mut limit) = (Load::default(), None);
+        let mut limit_after = |sample: Sample, seconds: u32| {
+            for _ in 0..seconds {
+                load.add(sample);
+                limit = load.next_limit(limit);
+            }
+            limit.unwrap()
+        };
+        assert!(limit_after(busy, 30) <= 6);
+        assert!(limit_after(calm, 2) <= 20, "a quiet moment admits no crowd");
+        // At 4 ms for a move every 5 s, that many battles fit.
+        assert!((900..1_100).contains(&limit_after(calm, 1)));
     }
 
     #[test]
