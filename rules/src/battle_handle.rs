@@ -2,6 +2,7 @@
 //! and checks that they show the players the same.
 
 mod retries;
+mod rounds;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +10,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+pub use self::rounds::CallEnd;
 use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::history::{Expected, History};
 use crate::lazy_json::DEPTH_MAX;
+use crate::pool::round::PendingCall;
 use crate::pool::{Pool, WorkerSlot};
 
 /// The context of a call, and the options for its reply.
@@ -81,6 +84,9 @@ pub struct BattleHandle {
     needs_fresh_runner: bool,
     /// The text of the last reply.
     last_reply: Vec<u8>,
+    /// The call that a round has made ahead, and its time limit.
+    begun: Option<(PendingCall, Duration)>,
+    last_call_cpu: Duration,
 }
 
 impl Pool {
@@ -109,6 +115,8 @@ impl BattleHandle {
             heap: 0,
             needs_fresh_runner: false,
             last_reply: Vec::new(),
+            begun: None,
+            last_call_cpu: cpu,
         }
     }
 
@@ -135,6 +143,11 @@ impl BattleHandle {
     /// CPU time that this battle's calls have taken in runners, including replays.
     pub fn cpu(&self) -> Duration {
         self.cpu
+    }
+
+    /// CPU time of the last call.
+    pub fn last_call_cpu(&self) -> Duration {
+        self.last_call_cpu
     }
 
     /// CPU time that queries about forms have taken. It is not part of [`Self::cpu`], so refused values cause no

@@ -15,9 +15,18 @@ pub(crate) fn write_all(to: impl Write, payloads: &[&[u8]]) -> io::Result<()> {
     write_up_to(BYTES_MAX, to, payloads)
 }
 
-/// Like [`write_all`], for a reader that uses [`read_or_skip`].
+/// Like [`write_all`], but leaves the limit to the reader.
 pub(crate) fn write_any_size(to: impl Write, payloads: &[&[u8]]) -> io::Result<()> {
     write_up_to(u32::MAX, to, payloads)
+}
+
+/// Returns whether `bytes` begins with this many whole frames.
+pub(crate) fn are_whole(count: usize, bytes: &[u8]) -> bool {
+    let after_frame = |bytes, _| {
+        let (length, rest) = <[u8]>::split_first_chunk(bytes)?;
+        rest.get(u32::from_le_bytes(*length) as usize..)
+    };
+    (0..count).try_fold(bytes, after_frame).is_some()
 }
 
 fn write_up_to(bytes_max: u32, mut to: impl Write, payloads: &[&[u8]]) -> io::Result<()> {
@@ -78,6 +87,8 @@ mod tests {
         let mut pipe = Vec::new();
         write(&mut pipe, b"").unwrap();
         write(&mut pipe, "für Elise".as_bytes()).unwrap();
+        assert!(are_whole(2, &pipe) && !are_whole(3, &pipe));
+        assert!(!are_whole(2, &pipe[..pipe.len() - 1]));
         let mut from = &pipe[..];
         assert_eq!(read(&mut from).unwrap().unwrap(), b"");
         assert_eq!(read(&mut from).unwrap().unwrap(), "für Elise".as_bytes());

@@ -36,7 +36,7 @@ mod usage;
 mod watch;
 pub mod workbench;
 
-pub use battle_handle::{BattleHandle, RulesContext};
+pub use battle_handle::{BattleHandle, CallEnd, RulesContext};
 pub use bundle::{Bundle, BundleError, SeatCounts};
 pub use call::{
     BattleResult, BundleInfo, Offers, Reply, RulesCommand, RulesError, RulesMessage, RulesReply,
@@ -48,6 +48,7 @@ pub use lazy_json::{JsonParts, LazyJson};
 pub use local_battle::{LocalBattle, ReplayStop, StepRejection};
 pub use pool::Pool;
 pub use pool::registry::enforce_budget;
+pub use pool::round::{PendingCall, Round};
 pub use runner::{Launch, serve};
 pub use step::{ComputedStep, StepResult};
 pub use trace::{SourceMapper, SourcePosition};

@@ -1,6 +1,8 @@
 //! The pool of runners for one bundle. Each runs several battles, and a spare is started before it is needed.
 
+pub(crate) mod line;
 pub(crate) mod registry;
+pub(crate) mod round;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -11,13 +13,14 @@ use parking_lot::{FairMutex, Mutex};
 use serde_json::{Value as Json, json};
 use serverv2_platform::process::Memory;
 
+use self::line::{Backlog, Line};
 use crate::budget::{Permit, Shortage};
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, RulesError};
 use crate::interpreter::Limits;
 use crate::process::Process;
 use crate::record::RulesVersion;
-use crate::runner::{Launch, RawReply, Runner, RunnerLoss};
+use crate::runner::{Launch, Runner};
 
 /// Maximum number of battles per runner. With more, garbage collection pauses would be noticeable.
 const BATTLES_MAX: usize = 32;
@@ -52,8 +55,9 @@ fn start_runner(
 
 /// A runner and its battle count.
 pub(crate) struct WorkerSlot {
-    /// Fair and held for one call, so a replay delays a live battle by one call at most.
-    runner: FairMutex<Runner>,
+    /// Fair and held for one call or batch, so a replay delays a live battle by one call at most.
+    line: FairMutex<Line>,
+    backlog: Backlog,
     process: Arc<Process>,
     battles: AtomicUsize,
     capacity: usize,
@@ -351,7 +355,8 @@ impl WorkerSlot {
             is_full: AtomicBool::new(false),
             kept_until: Mutex::new(Instant::now()),
             process: runner.process().clone(),
-            runner: FairMutex::new(runner),
+            line: FairMutex::new(Line::new(runner)),
+            backlog: Backlog::default(),
             battles: AtomicUsize::new(0),
             is_exclusive: AtomicBool::new(false),
             was_interrupted: AtomicBool::new(false),
@@ -359,13 +364,9 @@ impl WorkerSlot {
         })
     }
 
-    /// Makes one call, in FIFO order with other callers.
-    pub(crate) fn call(&self, request: &str, time_limit: Duration) -> Result<RawReply, RunnerLoss> {
-        let mut runner = self.runner.lock();
-        let dropped = std::mem::take(&mut *self.dropped.lock());
-        let reply = runner.call(request, time_limit, &dropped);
-        self.is_full.store(runner.is_full(), Ordering::Relaxed);
-        reply
+    /// Whether the runner is known to be gone.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.process.is_lost()
     }
 
     pub(crate) fn is_gone(&self) -> bool {

@@ -5,10 +5,12 @@ use std::os::fd::AsFd;
 use std::process::{Child, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use rustix::buffer::spare_capacity;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::io::retry_on_intr;
+use rustix::io::{Errno, retry_on_intr};
 use serverv2_platform::process::ticks_if_idle;
 
 use crate::budget::Permit;
@@ -19,6 +21,11 @@ use crate::watch::Watch;
 const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 250_000_000 };
 /// A call in Node is looked at this often in each such interval.
 const WATCHES_PER_CHECK: i64 = 10;
+/// The interval between two such looks.
+pub(crate) const WATCH_INTERVAL: Duration =
+    Duration::from_nanos((CHECK_INTERVAL.tv_nsec / WATCHES_PER_CHECK).unsigned_abs());
+/// The most that a pipe holds, in bytes.
+pub(crate) const PIPE_BYTES: usize = 64 * 1024;
 /// A process is considered hung if it is idle at this many consecutive checks, which takes 2 s. Checks are counted
 /// instead of reading a clock, so a pause of this whole node counts as one check.
 const IDLE_CHECKS_MAX: u32 = 8;
@@ -49,9 +56,14 @@ impl Process {
         self.id
     }
 
+    /// Returns whether the process was discarded. Unlike [`Self::is_gone`], it makes no system call.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.is_lost.load(Ordering::Relaxed)
+    }
+
     /// Returns whether the process has exited or was discarded.
     pub(crate) fn is_gone(&self) -> bool {
-        if self.is_lost.load(Ordering::Relaxed) {
+        if self.is_lost() {
             return true;
         }
         let has_exited =
@@ -148,15 +160,56 @@ impl<End: AsFd> Pipe<End> {
     }
 }
 
-impl Read for Pipe<PipeReader> {
+/// The pipe from a runner, and what has been read from it but not used.
+pub(crate) struct Inbox {
+    pub(crate) pipe: Pipe<PipeReader>,
+    bytes: Vec<u8>,
+    used: usize,
+}
+
+impl Inbox {
+    pub(crate) fn new(pipe: Pipe<PipeReader>) -> Self {
+        Self { pipe, bytes: Vec::new(), used: 0 }
+    }
+
+    pub(crate) fn buffered(&self) -> &[u8] {
+        &self.bytes[self.used..]
+    }
+
+    pub(crate) fn poll_fd(&self) -> PollFd<'_> {
+        PollFd::new(&self.pipe.end, PollFlags::IN)
+    }
+
+    /// Buffers what the pipe has, without waiting. Returns `false` at the end of the stream.
+    pub(crate) fn fetch(&mut self) -> io::Result<bool> {
+        self.bytes.drain(..std::mem::take(&mut self.used));
+        if self.bytes.is_empty() {
+            self.bytes.shrink_to(2 * PIPE_BYTES);
+        }
+        self.bytes.reserve(PIPE_BYTES);
+        match rustix::io::read(&self.pipe.end, spare_capacity(&mut self.bytes)) {
+            Err(Errno::AGAIN | Errno::INTR) => Ok(true),
+            read => Ok(read? > 0),
+        }
+    }
+}
+
+impl Read for Inbox {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        loop {
-            self.wait_until(PollFlags::IN)?;
-            match self.end.read(buffer) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                result => return result,
+        while self.buffered().is_empty() {
+            self.pipe.wait_until(PollFlags::IN)?;
+            if !self.fetch()? {
+                return Ok(0);
             }
         }
+        self.buffered().read(buffer).inspect(|count| self.used += count)
+    }
+}
+
+impl Pipe<PipeWriter> {
+    /// Writes as much as fits, without waiting.
+    pub(crate) fn try_write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.end.write(bytes)
     }
 }
 

@@ -4,39 +4,41 @@
 //! built-ins can run for hours in a single step. In that case the process exits, and its other battles continue in
 //! another runner.
 //!
+//! The server may send a *batch* of calls at once. They run in order, each with its own time limit. A runner that is lost
+//! takes the replies that it has not written with it, so the loss counts only against a call that was sent alone.
+//!
 //! A runner in Node.js speaks the same protocol (`js/node-runner.js`), after one more frame with the results of its probes.
 
-use std::io::{self, BufReader, PipeReader, PipeWriter, Read, Write};
+mod serve;
+
+use std::collections::VecDeque;
+use std::io::{self, PipeWriter, Write as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use rustix::event::PollFd;
 use rustix::process::Signal;
-use rustix::time::ClockId;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serverv2_platform::process::{Memory, OrphanGuard, disable_core_dump};
 
+pub use self::serve::serve;
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, Reply, RulesError, TimedOutCall};
-use crate::interpreter::{self, Exception, Limits, read_clock};
-use crate::memory::MemoryMeter;
+use crate::interpreter::{self, Exception, Limits};
 use crate::nodejs::{self, Nodejs};
-use crate::process::{Pipe, Process};
+use crate::process::{Inbox, Pipe, Process};
 use crate::watch::{Excess, Lease, Watch};
 use crate::{frames, usage};
 
 /// Exit code of a runner whose call did not return.
 const HUNG_EXIT_CODE: u8 = 75;
-/// Interval between watchdog checks.
-const WATCHDOG_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Stack space beyond the interpreter's limit, for native code that does not check it, in bytes.
-const STACK_MARGIN: usize = 8 * 1024 * 1024;
+/// Maximum size of the replies that [`Runner::fetch`] buffers, in bytes.
+const FETCHED_BYTES_MAX: usize = 1024 * 1024;
 
 /// Prefix of a reply that reports an exception.
 const EXCEPTION_PREFIX: &[u8] = b"{\"fault\"";
@@ -77,95 +79,11 @@ pub(crate) struct CallCost {
     is_out_of_memory: bool,
 }
 
-/// Reads and loads a bundle, then serves calls until the input ends. `is_own_process` means that this process does
-/// nothing else, so it may exit when a call hangs.
-pub fn serve(
-    calls: impl Read + Send,
-    replies: impl Write + Send,
-    is_own_process: bool,
-) -> io::Result<()> {
-    let mut calls = BufReader::new(calls);
-    let Some(init) = frames::read(&mut calls)? else { return Ok(()) };
-    let init: InitFrame = serde_json::from_slice(&init)?;
-    let thread =
-        thread::Builder::new().name("rules".into()).stack_size(init.limits.stack + STACK_MARGIN);
-    thread::scope(|scope| {
-        let served =
-            thread.spawn_scoped(scope, || serve_bundle(&init, calls, replies, is_own_process))?;
-        served.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })
-}
-
-fn serve_bundle(
-    init: &InitFrame,
-    mut calls: BufReader<impl Read>,
-    mut replies: impl Write,
-    is_own_process: bool,
-) -> io::Result<()> {
-    let Some(source) = frames::read(&mut calls)? else { return Ok(()) };
-    let source = String::from_utf8(source).map_err(io::Error::other)?;
-    let deadline = Arc::<AtomicU64>::default();
-    if is_own_process {
-        let deadline = deadline.clone();
-        thread::Builder::new().name("watch".into()).spawn(move || watchdog(&deadline))?;
-    }
-    let arm_watchdog = |time_limit: Duration| {
-        let until = read_clock(ClockId::ProcessCPUTime) + 2 * time_limit + WATCHDOG_INTERVAL;
-        deadline.store(until.as_millis().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
-    };
-    arm_watchdog(init.limits.load);
-    let meter = MemoryMeter::new(init.limits.memory, is_own_process);
-    let limits = Limits { memory: meter.hard_limit(), ..init.limits };
-    let served = interpreter::with_bundle(limits, &init.file, &source, |loaded| {
-        deadline.store(0, Ordering::Relaxed);
-        let (loaded, about) = match loaded {
-            Ok(loaded) => loaded,
-            Err(exception) => {
-                return frames::write(&mut replies, &serde_json::to_vec(&exception)?);
-            }
-        };
-        frames::write(&mut replies, about.as_bytes())?;
-        let mut used = meter.used();
-        while let Some(header) = frames::read(&mut calls)? {
-            let CallHeader { ms, dropped } = serde_json::from_slice(&header)?;
-            let Some(request) = frames::read(&mut calls)? else { break };
-            let request = std::str::from_utf8(&request).map_err(io::Error::other)?;
-            let time_limit = Duration::from_millis(ms);
-            arm_watchdog(time_limit);
-            dropped.into_iter().for_each(|battle| loaded.forget(battle));
-            let cpu_before = read_clock(ClockId::ThreadCPUTime);
-            let payload = loaded.call(request, time_limit).unwrap_or_else(|stack| stack);
-            deadline.store(0, Ordering::Relaxed);
-            let cpu = read_clock(ClockId::ThreadCPUTime).saturating_sub(cpu_before);
-            let used_before = std::mem::replace(&mut used, meter.used());
-            let heap_growth = used.wrapping_sub(used_before).cast_signed();
-            let cost =
-                CallCost { cpu, heap_growth, is_out_of_memory: meter.is_exceeded(used, cpu) };
-            frames::write_any_size(
-                &mut replies,
-                &[&serde_json::to_vec(&cost)?, payload.as_bytes()],
-            )?;
-        }
-        Ok(())
-    });
-    served.map_err(io::Error::other)?
-}
-
-/// Exits the process if a call passes its deadline.
-fn watchdog(deadline: &AtomicU64) {
-    loop {
-        thread::sleep(WATCHDOG_INTERVAL);
-        let until = deadline.load(Ordering::Relaxed);
-        if until > 0 && read_clock(ClockId::ProcessCPUTime) > Duration::from_millis(until) {
-            std::process::exit(HUNG_EXIT_CODE.into());
-        }
-    }
-}
-
 /// The server's connection to a runner.
 pub(crate) struct Runner {
     calls: Pipe<PipeWriter>,
-    replies: BufReader<Pipe<PipeReader>>,
+    replies: Inbox,
+    batch: Batch,
     process: Arc<Process>,
     /// For a runner in Node, the resident bytes at which it is killed.
     resident_max: Option<u64>,
@@ -174,10 +92,21 @@ pub(crate) struct Runner {
     _guard: Option<OrphanGuard>,
 }
 
+/// The calls that were sent last.
+#[derive(Default)]
+struct Batch {
+    /// Their frames, and the number of bytes that the pipe has taken.
+    frames: Vec<u8>,
+    written: usize,
+    /// For each call whose reply has not been taken, its time limit and the end of its frames.
+    awaited: VecDeque<(Duration, usize)>,
+    is_single: bool,
+}
+
 /// Error returned when a runner is lost and a call has no reply.
 pub(crate) enum RunnerLoss {
-    /// The runner was gone before the call.
-    BeforeCall,
+    /// The runner was gone before the call, or was lost during a batch.
+    Unattributed,
     /// The runner was lost during the call, for this reason.
     DuringCall(RulesError),
     /// The runner reached its memory limit during the call. Holds the error to report if it ran no other battle.
@@ -197,6 +126,16 @@ pub(crate) struct RawReply {
 impl RawReply {
     pub(crate) fn parse_reply<A: Reply>(&self) -> Result<A, RulesError> {
         parse_reply(&self.payload, self.ms)
+    }
+
+    /// Whether the call was interrupted at its time limit.
+    pub(crate) fn is_timeout(&self) -> bool {
+        !self.payload.starts_with(b"{")
+    }
+
+    /// Whether the call has neither thrown nor timed out.
+    pub(crate) fn is_success(&self) -> bool {
+        !self.is_timeout() && !self.payload.starts_with(EXCEPTION_PREFIX)
     }
 
     /// Returns the error to report if the call ran out of memory.
@@ -325,7 +264,8 @@ impl Runner {
         let (calls, replies) = (Pipe::new(calls, &process)?, Pipe::new(replies, &process)?);
         Ok(Self {
             calls,
-            replies: BufReader::new(replies),
+            replies: Inbox::new(replies),
+            batch: Batch::default(),
             process,
             resident_max: None,
             room: None,
@@ -335,7 +275,7 @@ impl Runner {
 
     /// Starts to enforce the limits of the next reply, unless the process does that itself.
     fn watch(&mut self, time_limit: Duration) {
-        let watch = &mut self.replies.get_mut().watch;
+        let watch = &mut self.replies.pipe.watch;
         let lease = watch.as_ref().map(|it| it.lease).or_else(|| self.process.id().map(Lease::new));
         *watch =
             lease.zip(self.resident_max).map(|(lease, bytes)| Watch::new(lease, time_limit, bytes));
@@ -346,40 +286,104 @@ impl Runner {
     }
 
     fn excess(&self) -> Option<Excess> {
-        self.replies.get_ref().watch.as_ref()?.excess
+        self.replies.pipe.watch.as_ref()?.excess
     }
 
     pub(crate) fn process(&self) -> &Arc<Process> {
         &self.process
     }
 
-    /// Frees the `dropped` battles and makes one call. After [`RunnerLoss`] the process is gone.
-    pub(crate) fn call(
+    /// Frees the `dropped` battles and sends calls with their time limits, without waiting. All earlier replies must have
+    /// been taken.
+    pub(crate) fn send<'a>(
         &mut self,
-        request: &str,
-        time_limit: Duration,
-        dropped: &[u64],
-    ) -> Result<RawReply, RunnerLoss> {
-        if self.process.is_gone() {
-            return Err(RunnerLoss::BeforeCall);
+        calls: impl IntoIterator<Item = (&'a str, Duration)>,
+        mut dropped: Vec<u64>,
+    ) {
+        let mut batch = Batch::default();
+        for (request, time_limit) in calls {
+            let (ms, dropped) = (milliseconds(time_limit), std::mem::take(&mut dropped));
+            let header = serde_json::to_vec(&CallHeader { ms, dropped }).unwrap_or_default();
+            if frames::write_any_size(&mut batch.frames, &[&header, request.as_bytes()]).is_err() {
+                self.process.discard();
+            }
+            batch.awaited.push_back((time_limit, batch.frames.len()));
         }
+        batch.is_single = batch.awaited.len() == 1;
+        match self.calls.try_write(&batch.frames) {
+            Ok(written) => batch.written = written,
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.process.discard(),
+            // Writing is tried again before a reply is awaited.
+            Err(_) => {}
+        }
+        self.batch = batch;
+        self.watch_next_call();
+    }
+
+    fn watch_next_call(&mut self) {
+        match self.batch.awaited.front() {
+            Some(&(time_limit, _)) if !self.process.is_lost() => self.watch(time_limit),
+            Some(_) => {}
+            None => self.batch = Batch::default(),
+        }
+    }
+
+    /// Whether [`Self::next_reply`] would return without waiting.
+    pub(crate) fn has_reply(&self) -> bool {
+        self.process.is_lost() || frames::are_whole(2, self.replies.buffered())
+    }
+
+    /// Whether the pipe has taken all calls.
+    pub(crate) fn has_sent_all(&self) -> bool {
+        self.batch.written == self.batch.frames.len()
+    }
+
+    /// Returns what to poll before [`Self::fetch`].
+    pub(crate) fn poll_fd(&self) -> PollFd<'_> {
+        self.replies.poll_fd()
+    }
+
+    /// Reads what has arrived, without waiting. After `false`, only [`Self::next_reply`] can go on.
+    pub(crate) fn fetch(&mut self) -> bool {
+        self.replies.buffered().len() < FETCHED_BYTES_MAX && self.replies.fetch().unwrap_or(false)
+    }
+
+    /// Checks the limits of a call that keeps a caller of [`Self::fetch`] waiting. After `false`, only
+    /// [`Self::next_reply`] can go on.
+    pub(crate) fn check_limits(&mut self) -> bool {
+        self.replies.pipe.watch.as_mut().is_none_or(|watch| watch.check().is_ok())
+    }
+
+    /// Waits for the reply to the oldest call that was sent. After [`RunnerLoss`] the process is gone.
+    pub(crate) fn next_reply(&mut self) -> Result<RawReply, RunnerLoss> {
+        let call = self.batch.awaited.pop_front().filter(|_| !self.process.is_lost());
+        let (time_limit, end) = call.ok_or(RunnerLoss::Unattributed)?;
+        let is_single = self.batch.is_single;
+        self.checked_reply(time_limit, end)
+            .map_err(|loss| if is_single { loss } else { RunnerLoss::Unattributed })
+    }
+
+    fn checked_reply(&mut self, time_limit: Duration, end: usize) -> Result<RawReply, RunnerLoss> {
         let ms = milliseconds(time_limit);
-        self.watch(time_limit);
-        let exchanged = self.exchange(&CallHeader { ms, dropped: dropped.to_vec() }, request);
-        let reply = exchanged.map_err(|error| match self.terminate(&error, ms) {
+        let reply = self.exchange(end, ms).map_err(|error| match self.terminate(&error, ms) {
             error if error == out_of_memory() => RunnerLoss::OutOfMemory(error),
             error => RunnerLoss::DuringCall(error),
         })?;
         usage::count_call(reply.cost.cpu);
         self.room = self.room.map(|room| room.saturating_sub(reply.cost.heap_growth));
-        if self.resident_max.is_some() && reply.payload.is_empty() != self.excess().is_some() {
-            // Either the call has returned before its interruption, which would hit the next one, or the signal was not ours.
+        let is_interrupted = self.resident_max.is_some() && reply.payload.is_empty();
+        let is_signalled = self.excess().is_some();
+        let is_slow = self.batch.is_single || reply.cost.cpu >= time_limit;
+        if is_interrupted && !(is_signalled && is_slow) {
+            // The signal was not ours, or was meant for another call of the batch.
             self.process.discard();
-            if reply.payload.is_empty() {
-                return Err(RunnerLoss::DuringCall(RulesError::RunnerLost(
-                    "was interrupted".into(),
-                )));
-            }
+            return Err(RunnerLoss::DuringCall(RulesError::RunnerLost("was interrupted".into())));
+        }
+        if is_interrupted || !is_signalled {
+            self.watch_next_call();
+        } else if self.batch.awaited.is_empty() {
+            // The call has returned before its interruption, which would hit the next one.
+            self.process.discard();
         }
         if let Some(error) = reply.out_of_memory() {
             // The failed allocation may have left any data inconsistent, including data shared between battles.
@@ -389,8 +393,13 @@ impl Runner {
         Ok(reply)
     }
 
-    fn exchange(&mut self, header: &CallHeader, request: &str) -> io::Result<RawReply> {
-        frames::write_all(&mut self.calls, &[&serde_json::to_vec(header)?, request.as_bytes()])?;
+    /// Writes the batch up to `end`, and reads a reply. To wait until the pipe takes later calls too could deadlock, because
+    /// the runner may be waiting to write.
+    fn exchange(&mut self, end: usize, ms: u64) -> io::Result<RawReply> {
+        if let Some(rest) = self.batch.frames.get(self.batch.written..end) {
+            self.calls.write_all(rest)?;
+            self.batch.written = end;
+        }
         let cost = serde_json::from_slice(&self.receive()?)?;
         let payload = match frames::read_or_skip(&mut self.replies)? {
             Ok(payload) => payload,
@@ -403,7 +412,7 @@ impl Runner {
                 serde_json::to_vec(&Exception { message, stack: String::new(), log: Vec::new() })?
             }
         };
-        Ok(RawReply { cost, payload, ms: header.ms })
+        Ok(RawReply { cost, payload, ms })
     }
 
     fn receive(&mut self) -> io::Result<Vec<u8>> {

@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 use crate::battle_handle::{BattleHandle, RulesContext};
 use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::form::Forms;
+use crate::pool::round::{PendingCall, Round};
 
 #[derive(Serialize)]
 struct StepRequest<'a> {
@@ -16,6 +17,12 @@ struct StepRequest<'a> {
     forms: Option<&'a RawValue>,
     tentative: bool,
     viewers: &'a [Viewer],
+}
+
+impl<'a> StepRequest<'a> {
+    fn new(command: &'a RulesCommand<'a>, forms: Option<&'a Forms>, viewers: &'a [Viewer]) -> Self {
+        Self { command, forms: forms.map(|it| &*it.list), tentative: true, viewers }
+    }
 }
 
 /// The rules' reply to [`BattleHandle::compute`].
@@ -57,8 +64,19 @@ impl BattleHandle {
         viewers: &[Viewer],
         context: &RulesContext<'_>,
     ) -> Result<ComputedStep, RulesError> {
-        let request =
-            StepRequest { command, forms: forms.map(|it| &*it.list), tentative: true, viewers };
+        let request = StepRequest::new(command, forms, viewers);
         self.send_tentatively(&request, command.may_load(), context)
+    }
+
+    /// Like [`Self::begin`], for [`Self::compute`].
+    pub fn begin_compute(
+        &mut self,
+        command: &RulesCommand<'_>,
+        forms: Option<&Forms>,
+        viewers: &[Viewer],
+        context: &RulesContext<'_>,
+        round: &mut Round,
+    ) -> Option<PendingCall> {
+        self.begin(&StepRequest::new(command, forms, viewers), context, round)
     }
 }

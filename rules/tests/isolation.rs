@@ -3,6 +3,8 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
+#[path = "isolation/rounds.rs"]
+mod rounds;
 mod support;
 
 use std::fs::{self, OpenOptions};

@@ -36,7 +36,7 @@ impl BattleHandle {
         };
         match self.call(&slot, request, self.time_limit) {
             Ok(reply) => reply.map(Some),
-            Err(RunnerLoss::BeforeCall | RunnerLoss::Evicted) => Ok(None),
+            Err(RunnerLoss::Unattributed | RunnerLoss::Evicted) => Ok(None),
             Err(RunnerLoss::DuringCall(error) | RunnerLoss::OutOfMemory(error)) => {
                 self.isolate();
                 Err(error)
@@ -48,7 +48,8 @@ impl BattleHandle {
     pub(super) fn call_in_time_slice<A: Reply>(&mut self, request: &str) -> Result<A, RulesError> {
         let (mut evicted_from, mut cpu) = (None, Duration::ZERO);
         let reply = self.with_retries(|handle, slot| {
-            let (limit, before) = (handle.time_limit.min(handle.pool.time_slice(slot)), handle.cpu);
+            let limit = handle.begun.as_ref().map_or_else(|| handle.time_in(slot), |it| it.1);
+            let before = handle.cpu;
             let result = handle.call(slot, request, limit);
             cpu = handle.cpu - before;
             let is_evicted = match &result {
@@ -70,6 +71,11 @@ impl BattleHandle {
             self.pool.undo_interruption(&slot, cpu);
         }
         Ok(reply)
+    }
+
+    /// Returns the CPU time after which a call in this runner is interrupted.
+    pub(super) fn time_in(&self, slot: &WorkerSlot) -> Duration {
+        self.time_limit.min(self.pool.time_slice(slot))
     }
 
     /// Runs `work` in a runner that has this battle. If that runner fails meanwhile, the cause may be another battle or
@@ -100,7 +106,7 @@ impl BattleHandle {
             };
             self.release_slot();
             match lost {
-                RunnerLoss::BeforeCall => {}
+                RunnerLoss::Unattributed => {}
                 RunnerLoss::Evicted => tries = tries.max(1),
                 RunnerLoss::DuringCall(error @ RulesError::TimedOut(_)) => return Err(error),
                 RunnerLoss::OutOfMemory(error) if is_retry => return Err(error),
@@ -117,7 +123,7 @@ impl BattleHandle {
 
     /// Returns the battle's worker slot. If it needs a new one, replays the battle there first.
     fn slot(&mut self, is_retry: bool) -> Result<Result<Arc<WorkerSlot>, RulesError>, RunnerLoss> {
-        if let Some(slot) = self.slot.clone().filter(|slot| !slot.is_gone()) {
+        if let Some(slot) = self.slot.clone().filter(|it| self.begun.is_some() || !it.is_gone()) {
             return if self.is_stale { self.replay_in(slot) } else { Ok(Ok(slot)) };
         }
         self.release_slot();
@@ -163,8 +169,12 @@ impl BattleHandle {
         request: &str,
         time_limit: Duration,
     ) -> Result<Result<A, RulesError>, RunnerLoss> {
-        let reply = slot.call(request, time_limit)?;
+        let reply = match self.begun.take() {
+            Some((call, _)) => call.take().ok_or(RunnerLoss::Unattributed)??,
+            None => slot.call(request, time_limit)?,
+        };
         self.cpu += reply.cost.cpu;
+        self.last_call_cpu = reply.cost.cpu;
         self.heap = self.heap.saturating_add_signed(reply.cost.heap_growth);
         let parsed = reply.parse_reply();
         self.last_reply = reply.payload;
@@ -176,6 +186,7 @@ impl BattleHandle {
     }
 
     pub(super) fn release_slot(&mut self) {
+        self.begun = None;
         if let Some(slot) = self.slot.take() {
             self.pool.release(&slot, self.battle);
         }

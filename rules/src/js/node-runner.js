@@ -38,6 +38,12 @@ function read() {
   return input.toString('utf8', start - length, start);
 }
 
+/** @returns {boolean} Whether both frames of another call have been read. */
+function hasCall() {
+  const second = end - start >= 4 ? start + 4 + input.readUInt32LE(start) : end;
+  return end - second >= 4 && end - second >= 4 + input.readUInt32LE(second);
+}
+
 /** Reused for the replies that are sure to fit, which saves measuring them. */
 const output = Buffer.allocUnsafe(1 << 20);
 
@@ -153,9 +159,14 @@ function answer(host, request) {
   return reply;
 }
 
+/** See `FLUSH_AFTER` and `Replies` in runner/serve.rs. */
+const FLUSH_AFTER_MICROS = 1000;
+
 /** @param {any} host @param {number} memoryMax In bytes, beyond what the process has without the rules. @param {number} base */
 async function serve(host, memoryMax, base) {
   let resident = process.memoryUsage.rss();
+  /** The replies that have yet to be written. @type {{ micros: number, text: string }[]} */
+  const waiting = [];
   for (let header = read(); header !== null; header = read()) {
     const request = read();
     if (request === null) return;
@@ -165,11 +176,16 @@ async function serve(host, memoryMax, base) {
     const reply = guard(() => answer(host, request));
     await nextTurn();
     const { user, system } = process.cpuUsage(before);
-    const cpu = { secs: Math.floor((user + system) / 1e6), nanos: ((user + system) % 1e6) * 1e3 };
+    waiting.push({ micros: user + system, text: reply === INTERRUPTED ? '' : unhandled.length > 0 ? faultOf(unhandled[0]) : reply });
+    if (hasCall() && waiting.reduce((sum, it) => sum + it.micros, 0) < FLUSH_AFTER_MICROS) continue;
     const growth = process.memoryUsage.rss() - resident;
     resident += growth;
-    const cost = JSON.stringify({ cpu, heap_growth: growth, is_out_of_memory: resident - base > memoryMax });
-    write(cost, reply === INTERRUPTED ? '' : unhandled.length > 0 ? faultOf(unhandled[0]) : reply);
+    const frames = waiting.flatMap(({ micros, text }, at) => {
+      const cpu = { secs: Math.floor(micros / 1e6), nanos: (micros % 1e6) * 1e3 };
+      return [JSON.stringify({ cpu, heap_growth: at === waiting.length - 1 ? growth : 0, is_out_of_memory: resident - base > memoryMax }), text];
+    });
+    waiting.length = 0;
+    write(...frames);
   }
 }
 

@@ -100,7 +100,7 @@ function commands(seed, isShare) {
 }
 
 /** The suites that run again with their rules in Node.js. */
-const IN_BOTH_ENGINES = /^(rust\/rules\/(battles|cluster_calls|isolation|strict|workbench)|js\/rules\/(correspondence|forms-cluster|owner|recovery)\.test\.mjs)$/
+const IN_BOTH_ENGINES = /^(rust\/rules\/(battles|cluster_calls|isolation|strict|workbench)|js\/rules\/(correspondence|forms-cluster|owner|recovery|rounds)\.test\.mjs)$/
 
 /** Returns the packages of the Cargo workspace. */
 export function packages() {

@@ -6,14 +6,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_machine::{Blob, Input, LogTime, NumberedInput, OwnedStep, Seat};
-use serverv2_rules::RulesError;
 use serverv2_rules::fingerprint::{chain, of_bytes};
+use serverv2_rules::{CallEnd, PendingCall, Round, RulesError};
 
-use crate::engine::{CallContext, Viewer};
+use crate::engine::{CallContext, Selection, Viewer};
 
 /// What the rules have replied for one input.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -53,9 +54,12 @@ pub struct CurrentViews {
     pub(crate) views: ViewTexts,
 }
 
+/// A player's valid choice, and the time at which their node received it, unless it has a reading.
+pub type ValidChoice = (Seat, Arc<str>, Option<LogTime>);
+
 /// The step to prepare.
 pub enum Intent {
-    /// A player's valid choice, and the time at which their node received it, unless it has a reading.
+    /// A [`ValidChoice`].
     Choice(Seat, Arc<str>, Option<LogTime>),
     /// The battle's failure, if this refusal of a choice, with its reason, shows that the player cannot move.
     Refused(Seat, Arc<str>, Arc<str>),
@@ -133,6 +137,28 @@ pub trait OwnedBattle {
         call: CallContext,
         viewers: &[Viewer],
     ) -> Result<PreparedStep, NoStep>;
+
+    /// Whether a choice can be checked without calling the rules, and its step can [begin](Self::begin) in a round.
+    fn can_begin(&self, seat: Seat, choice: &Selection) -> bool;
+
+    /// Returns the CPU time of the rules' last call, which is an estimate of the next one's.
+    fn last_call_cpu(&self) -> Duration;
+
+    /// Does the first half of [`Self::prepare`], and adds the step's call to a round. Nothing else may be done with the battle
+    /// until that has ended. Returns `None` if the choice has to be prepared alone.
+    fn begin(
+        &mut self,
+        choice: ValidChoice,
+        call: CallContext,
+        viewers: &[Viewer],
+        round: &mut Round,
+    ) -> Option<PendingCall>;
+
+    /// Reads the outcome of that call, without waiting. Unless it is lost, [`Self::finish`] must follow.
+    fn end_call(&mut self) -> CallEnd;
+
+    /// Does the second half. After a [clean](CallEnd::Clean) call, it does not call the rules.
+    fn finish(&mut self) -> Result<PreparedStep, NoStep>;
 
     /// Returns the key of the prepared step.
     fn prepared(&self) -> Option<TranscriptKey>;

@@ -2,7 +2,8 @@
 //!
 //! A room needs a replay when its replica is repaired (`host/repair.rs`). The room is then moved out of the worker, and
 //! the mailbox holds its work until it returns. Replays run sequentially. They share rules processes with live battles,
-//! one call at a time. A room also returns here from a recovery (`host/owned/recovery.rs`) or a helper (`host/offload.rs`).
+//! one call at a time. A room also returns here from a recovery (`host/owned/recovery.rs`), a helper (`host/offload.rs`)
+//! or a late call (`host/owned/rounds.rs`).
 //!
 //! A replay costs no player time, because it delays their prompts (`host/witness.rs`). Feature level 14 has no readings,
 //! so there the battle's clocks are paused through the Raft log.
@@ -86,12 +87,13 @@ impl Worker {
     pub(super) fn finish_replay(&mut self, Replayed { id, room, work: pending }: Replayed) {
         // Kept to the end, so that the clocks stay paused until the waiting players have been served.
         let placeholder = self.replaying.remove(&id);
-        self.steps.slow.remove(&id);
+        self.steps.note_return(id);
         if placeholder.as_ref().is_some_and(|placeholder| placeholder.missed_reconcile) {
             self.mailbox.request_reconcile();
         }
         match room {
             Ok(None) => {}
+            Ok(Some(room)) if room.is_in_round() => self.finish_choices(vec![room]),
             Ok(Some(room)) => {
                 self.rooms.insert(id, room);
                 if !self.is_interrupted(id) {

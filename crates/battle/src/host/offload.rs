@@ -15,8 +15,8 @@ use super::room::HostedRoom;
 use super::work::RoomWork;
 use super::worker::Worker;
 
-/// Time for which a worker's other rooms wait for one work item.
-const WAIT_MAX: Duration = Duration::from_millis(100);
+/// Time for which a worker's other rooms wait for one work item or round.
+pub(super) const WAIT_MAX: Duration = Duration::from_millis(100);
 /// Maximum number of busy helpers per worker. At this number, the worker waits for as long as the work takes.
 const HELPERS_MAX: usize = 16;
 
@@ -25,15 +25,17 @@ impl Worker {
     pub(super) fn apply_on_helper(
         &mut self,
         id: RoomId,
-        room: HostedRoom,
+        mut room: HostedRoom,
         work: RoomWork,
         reconcile: bool,
     ) -> Option<RoomWork> {
         let mut helper = self.without_rooms();
-        helper.rooms.insert(id, room);
         // This channel has no buffer, so a result that the worker does not take comes back to the helper.
         let (done, result) = sync_channel(0);
         let job = Box::new(move || {
+            helper.finish_choice(&mut room);
+            helper.commit_steps();
+            helper.rooms.insert(id, room);
             let (batcher, mut work) = (helper.batcher.clone(), work);
             let takes_step = std::mem::take(&mut work.takes_step);
             batcher(&mut || work = helper.apply(id, std::mem::take(&mut work), reconcile));

@@ -1,16 +1,18 @@
 //! Scripted battles, each of which has an [owner](crate::engine::owned).
 //!
-//! A player's node forwards their choice (`forward.rs`). The owner runs it, sends its transcript to the nodes with
-//! viewers, and proposes the step (`steps.rs`). This file then feeds the committed input to each replica. A replica that
+//! A player's node forwards their choice (`forward.rs`). The owner runs it (`steps.rs`), sends its transcript to the nodes
+//! with viewers, and proposes the step (`commits.rs`). This file then feeds the committed input to each replica. A replica that
 //! lacks the transcript, or whose node cannot run the rules, leaves its worker until it can go on (`recovery.rs`).
 
 mod audit;
 mod checkpoints;
+mod commits;
 mod ended;
 mod exchange;
 mod forward;
 mod rebuild;
 mod recovery;
+mod rounds;
 mod schedule;
 mod spectators;
 mod stall;
@@ -23,6 +25,7 @@ use serverv2_base::system::random::wall_ms;
 use serverv2_machine::{LogTime, NodeId, NumberedInput, PerSeat, RequestId, RoomId, WallTime};
 
 pub(super) use self::audit::Auditor;
+pub(super) use self::commits::Uncommitted;
 pub use self::ended::EndedBattle;
 pub(super) use self::exchange::Exchange;
 pub use self::forward::{ForwardedChoice, Verdict};
@@ -30,7 +33,7 @@ pub(super) use self::rebuild::{RebuildError, RebuildQueue, Source};
 use self::recovery::Setback;
 pub(super) use self::schedule::StepQueue;
 pub use self::spectators::SpectatorFeed;
-pub(super) use self::steps::Uncommitted;
+use self::steps::ChoiceInRound;
 use super::room::HostedRoom;
 use super::work::{QUERIES_MAX, ReplicaQuery, RoomWork};
 use super::worker::Worker;
@@ -43,6 +46,10 @@ use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 pub(super) struct OwnedRoom {
     /// The choices that wait for their turn, oldest first.
     choices: VecDeque<ForwardedChoice>,
+    /// The choice whose step has begun. Until it is finished, nothing else is done with the room.
+    in_round: Option<ChoiceInRound>,
+    /// Whether the next choice has lost its runner in a round. Only a call that runs alone can be blamed for that.
+    runs_alone: bool,
     /// Number of the input after which the battle's deadline has passed.
     due_after: Option<u32>,
     /// Each seat's last refused choice, which its node may send again.
@@ -66,6 +73,10 @@ pub(super) struct OwnedRoom {
 impl HostedRoom {
     pub(super) fn has_setback(&self) -> bool {
         self.owned.setback.is_some()
+    }
+
+    pub(super) fn is_in_round(&self) -> bool {
+        self.owned.in_round.is_some()
     }
 
     /// Whether a choice is waiting or a step is being committed. No timeout overtakes them.

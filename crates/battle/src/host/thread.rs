@@ -94,8 +94,9 @@ impl WorkerThread {
             fail::fail_point!("battles");
             let Some(delivery) = self.mailbox.take() else { return };
             let mut rooms = deliver(worker, delivery, batcher);
-            rooms.extend(worker.take_next_step());
             rooms.extend(worker.take_due_rooms());
+            batcher(&mut || self.poll(worker, std::mem::take(&mut rooms)));
+            rooms = worker.take_next_steps();
             batcher(&mut || self.poll(worker, std::mem::take(&mut rooms)));
             wake_at = worker.next_poll().unwrap_or_else(|| Instant::now() + IDLE_SLEEP);
             if worker.steps.is_ready() {
@@ -122,6 +123,7 @@ fn deliver(worker: &mut Worker, delivery: Delivery, batcher: &EmitBatcher) -> Ve
         let mut replayed = Some(replayed);
         batcher(&mut || replayed.take().into_iter().for_each(|it| worker.finish_replay(it)));
     }
+    worker.commit_steps();
     let mut items = work_items.into_iter().peekable();
     while items.peek().is_some() {
         batcher(&mut || {

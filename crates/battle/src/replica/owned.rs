@@ -1,5 +1,7 @@
 //! A replica's part in a battle with an [owner](crate::engine::owned).
 
+use std::time::Duration;
+
 use serverv2_machine::{Checkpoint, LogTime, NumberedInput, WallTime};
 
 use super::Replica;
@@ -41,6 +43,11 @@ impl Replica {
 
     pub(crate) fn owes_step(&self) -> bool {
         self.battle.owned().is_some_and(OwnedBattle::owes_step)
+    }
+
+    /// See [`OwnedBattle::last_call_cpu`].
+    pub(crate) fn last_call_cpu(&self) -> Duration {
+        self.battle.owned().map_or(Duration::ZERO, OwnedBattle::last_call_cpu)
     }
 
     /// Returns the key of the step that this node has run, and that is not committed yet.

@@ -21,6 +21,7 @@ use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
 use sha2::{Digest as _, Sha256};
 
+mod attempts;
 mod blocked;
 mod calls;
 mod checkpoint;

@@ -156,14 +156,20 @@ impl Exchange {
         self.cluster.relay(to, encode(&self.cluster, &(room, message)));
     }
 
+    /// A choice for this node goes straight to its worker.
+    pub(super) fn send_choice(&self, to: NodeId, room: RoomId, choice: ForwardedChoice) {
+        match to == self.cluster.node() {
+            true => _ = self.mailboxes.of(room).write(room, |work| work.add_choice(choice)),
+            false => self.send(to, room, &Message::Choice(choice)),
+        }
+    }
+
     fn receive(self: &Arc<Self>, from: NodeId, bytes: &Arc<[u8]>) {
         let Some((room, message)) = decode::<(RoomId, Message)>(&self.cluster, bytes) else {
             return;
         };
         match message {
-            Message::Choice(choice) => {
-                _ = self.mailboxes.of(room).write(room, |work| work.add_choice(choice));
-            }
+            Message::Choice(choice) => self.send_choice(self.cluster.node(), room, choice),
             Message::Verdict(id, verdict) => self.choices.answer(id, verdict),
             Message::Transcript(key) => {
                 self.transcripts.lock().insert((room, key), bytes.clone(), Instant::now());

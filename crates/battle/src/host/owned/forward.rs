@@ -14,7 +14,7 @@ use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
-use super::exchange::{Exchange, Message};
+use super::exchange::Exchange;
 use crate::host::witness::Wait;
 use crate::host::worker::propose;
 use crate::replica::{Choice, InputResult};
@@ -167,9 +167,13 @@ impl Exchange {
     ) {
         let ((waiter, mut answer), began) = (oneshot::channel(), Instant::now());
         self.choices.0.lock().insert(choice.id, PendingChoice { on_verdict, waiter });
-        let (message, mut interval) = (Message::Choice(choice.clone()), FIRST_RESEND);
+        let mut interval = FIRST_RESEND;
         while let Some(owner) = self.owner_of(room) {
-            self.send(owner, room, &message);
+            self.send_choice(
+                owner,
+                room,
+                ForwardedChoice { arrived: Instant::now(), ..choice.clone() },
+            );
             let resend_at = Instant::now() + interval;
             let until = if Instant::now() < deadline { resend_at.min(deadline) } else { resend_at };
             interval =

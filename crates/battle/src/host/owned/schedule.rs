@@ -1,14 +1,17 @@
-//! The order of an owner's work. Steps wait in a queue, and between two of them the worker does everything else. A prompt
-//! or a query thus waits for at most one step, however long the queue is.
+//! The order of an owner's work. Steps wait in a queue, and between two turns at it the worker does everything else. A prompt
+//! or a query thus waits for at most one round and one other step, however long the queue is.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
-use serverv2_machine::RoomId;
+use serverv2_machine::{CommitStep, RoomId};
 
+use super::commits::Uncommitted;
+use super::rounds::StepRound;
 use crate::host::work::RoomWork;
 use crate::host::worker::Worker;
 
-/// Number of slow work items from which no step starts, so that helpers are left for the other work.
+/// Number of slow work items and late runners from which no step starts, so that helpers and CPU time are left for the other
+/// work.
 const SLOW_MAX: usize = 8;
 
 /// The rooms that wait to take a step, each at most once.
@@ -18,15 +21,25 @@ pub(in crate::host) struct StepQueue {
     rooms: HashSet<RoomId>,
     /// The rooms that the worker has left with a helper.
     pub(in crate::host) slow: HashSet<RoomId>,
+    /// The rooms whose call has outlasted its round, by runner.
+    pub(super) late: HashMap<usize, HashSet<RoomId>>,
+    /// The steps that have yet to be proposed, at most one for each room.
+    pub(super) prepared: Vec<(CommitStep, Uncommitted)>,
 }
 
 impl StepQueue {
     pub(in crate::host) fn is_ready(&self) -> bool {
-        !self.order.is_empty() && self.slow.len() < SLOW_MAX
+        !self.order.is_empty() && self.slow.len() + self.late.len() < SLOW_MAX
     }
 
     pub(in crate::host) fn is_idle(&self) -> bool {
-        self.order.is_empty() && self.slow.is_empty()
+        self.order.is_empty() && self.slow.is_empty() && self.late.is_empty()
+    }
+
+    /// Notes that a room is back in its worker.
+    pub(in crate::host) fn note_return(&mut self, id: RoomId) {
+        self.slow.remove(&id);
+        self.late.retain(|_, rooms| !(rooms.remove(&id) && rooms.is_empty()));
     }
 }
 
@@ -42,13 +55,28 @@ impl Worker {
         }
     }
 
-    /// Lets the first room take its step, and returns it. If it cannot, its next work item queues it again.
-    pub(in crate::host) fn take_next_step(&mut self) -> Option<RoomId> {
-        let id = self.steps.is_ready().then(|| self.steps.order.pop_front())??;
-        self.steps.rooms.remove(&id);
-        if self.rooms.contains_key(&id) {
+    /// Lets the first rooms take their steps: one round, and then at most one step that has to run alone. Returns those
+    /// rooms. If one cannot take its step, its next work item queues it again.
+    pub(in crate::host) fn take_next_steps(&mut self) -> Vec<RoomId> {
+        let (mut round, mut alone, mut taken) = (StepRound::default(), None, Vec::new());
+        while self.steps.is_ready()
+            && !round.is_full()
+            && let Some(id) = self.steps.order.pop_front()
+        {
+            if !self.join_round(id, &mut round) {
+                if alone.is_some() {
+                    self.steps.order.push_front(id);
+                    break;
+                }
+                alone = Some(id);
+            }
+            taken.push(id);
+        }
+        taken.iter().for_each(|id| _ = self.steps.rooms.remove(id));
+        self.run_round(round);
+        if let Some(id) = alone {
             self.process(id, RoomWork { takes_step: true, ..RoomWork::default() }, false);
         }
-        Some(id)
+        taken
     }
 }

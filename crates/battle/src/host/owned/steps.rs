@@ -1,38 +1,30 @@
-//! The owner runs one step of a battle at a time, and proposes it.
+//! The owner runs one step of a battle at a time: a choice in a round (`rounds.rs`) if it can, and otherwise alone.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::{
-    Added, AddedReading, CommitStep, Input, Machine, Reading, Reply, RoomId, TickBattle, WallTime,
+    Added, AddedReading, CommitStep, Input, Reading, RoomId, TickBattle, WallTime,
 };
-use serverv2_raft::{Cluster, ProposeError};
+use serverv2_raft::Cluster;
 use serverv2_rules::form::is_optional;
-use tracing::debug;
+use serverv2_rules::{PendingCall, Round};
 
-use super::exchange::{Exchange, Message};
+use super::commits::Uncommitted;
+use super::exchange::Message;
 use super::forward::{ForwardedChoice, Verdict};
-use crate::engine::owned::{Intent, NoStep, PreparedStep, TranscriptKey};
+use crate::engine::owned::{Intent, NoStep, PreparedStep, TranscriptKey, ValidChoice};
 use crate::engine::{CallContext, ChoiceResult, Selection};
-use crate::host::mailbox::Mailbox;
 use crate::host::room::HostedRoom;
 use crate::host::work::{QUERIES_MAX, RoomWork};
-use crate::host::worker::{Worker, propose};
+use crate::host::worker::Worker;
 use crate::replica::{Choice, InputResult};
-
-/// Delay before a step whose outcome is unknown is proposed again.
-const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Time for which a node keeps a choice for a battle that it does not own.
 const EARLY_CHOICE_AGE_MAX: Duration = Duration::from_secs(9);
 
-/// A prepared step that will never be committed.
-pub(in crate::host) struct Uncommitted {
-    key: TranscriptKey,
-    /// Its choice, if that has to run again on the battle's new state.
-    choice: Option<ForwardedChoice>,
-}
+/// A choice whose step has begun, and its player's reading.
+pub(super) type ChoiceInRound = (ForwardedChoice, AddedReading);
 
 impl HostedRoom {
     /// Takes the choices of a work item, and undoes a step that has not been committed.
@@ -56,6 +48,14 @@ impl HostedRoom {
             if queue.len() < QUERIES_MAX && queue.iter().all(|it| it.id != choice.id) {
                 queue.push_back(choice);
             }
+        }
+    }
+
+    /// Puts the choice whose step has begun back, to be run outside a round.
+    pub(super) fn repeat_alone(&mut self) {
+        if let Some((choice, _)) = self.owned.in_round.take() {
+            self.owned.choices.push_front(choice);
+            self.owned.runs_alone = true;
         }
     }
 }
@@ -83,6 +83,7 @@ impl Worker {
             }
         }
         self.rooms.insert(id, room);
+        self.commit_steps();
     }
 
     /// Whether a step would start from the battle's committed state.
@@ -97,10 +98,58 @@ impl Worker {
             && self.last_number(replica.room()).is_none_or(|last| last == replica.last_input())
     }
 
-    fn run_choice(&self, room: &mut HostedRoom, choice: ForwardedChoice) {
+    /// Whether a room's next step is a choice that can be run in a round.
+    pub(super) fn can_begin_choice(&self, room: &mut HostedRoom) -> bool {
+        let can_step = room.coordinator == self.cluster.node() && self.can_step(room);
+        let HostedRoom { replica, owned, ended, .. } = room;
+        let choice = owned.choices.front().filter(|it| it.after <= replica.last_input());
+        can_step
+            && !(*ended || owned.runs_alone || owned.due_after.is_some() || replica.owes_step())
+            && choice.zip(replica.battle().owned()).is_some_and(|(choice, battle)| {
+                battle.can_begin(choice.seat, &Selection::Own(choice.text.clone()))
+            })
+    }
+
+    /// Checks that choice, and adds its call to the round unless it is refused or has to run alone.
+    pub(super) fn begin_choice(
+        &mut self,
+        room: &mut HostedRoom,
+        round: &mut Round,
+    ) -> Option<PendingCall> {
+        let choice = room.owned.choices.pop_front()?;
+        let (valid, in_round) = self.admit(room, choice)?;
+        let (call, viewers) = (self.next_call(room), self.exchange.viewers(&room.replica));
+        let pending = room.replica.owned_mut()?.begin(valid, call, &viewers, round);
+        room.owned.in_round = Some(in_round);
+        if pending.is_none() {
+            room.repeat_alone();
+        }
+        pending
+    }
+
+    /// Prepares the step that a room has begun, if there is one.
+    pub(in crate::host) fn finish_choice(&mut self, room: &mut HostedRoom) {
+        if let Some((choice, battle)) = room.owned.in_round.take().zip(room.replica.owned_mut()) {
+            let prepared = battle.finish();
+            self.conclude_choice(room, choice, prepared);
+        }
+    }
+
+    fn run_choice(&mut self, room: &mut HostedRoom, choice: ForwardedChoice) {
+        room.owned.runs_alone = false;
+        if let Some(((seat, text, received), choice)) = self.admit(room, choice) {
+            let prepared = self.prepare(room, Intent::Choice(seat, text, received));
+            self.conclude_choice(room, choice, prepared);
+        }
+    }
+
+    /// Answers a choice that needs no step, and returns any other.
+    fn admit(
+        &mut self,
+        room: &mut HostedRoom,
+        choice: ForwardedChoice,
+    ) -> Option<(ValidChoice, ChoiceInRound)> {
         let (id, ForwardedChoice { seat, received, reading, .. }) = (room.replica.room(), &choice);
-        let answer =
-            |verdict| self.exchange.send(choice.id.node, id, &Message::Verdict(choice.id, verdict));
         let refused = || {
             room.owned.refused[*seat]
                 .clone()
@@ -110,7 +159,8 @@ impl Worker {
         if let Some(verdict) =
             self.cluster.read(|machine, _| choice.known_verdict(machine, id)).value.or_else(refused)
         {
-            return answer(verdict);
+            self.exchange.send(choice.id.node, id, &Message::Verdict(choice.id, verdict));
+            return None;
         }
         let sent = Choice {
             seat: *seat,
@@ -123,34 +173,51 @@ impl Worker {
                 let (received, has_turn) =
                     (reading.is_none().then_some(*received), !is_optional(&text));
                 let reading = Added(reading.filter(|_| has_turn));
-                let prepared = self.prepare(room, Intent::Choice(seat, text, received));
-                self.mailbox.meter.count_choice(choice.arrived.elapsed());
-                match prepared {
-                    Ok(step) => return self.propose_step(room, (step, reading), Some(choice)),
-                    Err(NoStep::Refused(reason)) => InputResult::Refused(reason.into()),
-                    Err(NoStep::NotDue | NoStep::Trouble) => {
-                        InputResult::Choice(ChoiceResult::NotLegal)
-                    }
-                }
+                return Some(((seat, text, received), (choice, reading)));
             }
             // The player's node proposes a surrender. There, this was a listed choice, which has expired since.
             Ok(_) => InputResult::Choice(ChoiceResult::NotLegal),
             Err(refusal) => refusal,
         };
+        self.refuse(room, choice, refusal);
+        None
+    }
+
+    fn conclude_choice(
+        &mut self,
+        room: &mut HostedRoom,
+        (choice, reading): ChoiceInRound,
+        prepared: Result<PreparedStep, NoStep>,
+    ) {
+        self.mailbox.meter.count_choice(choice.arrived.elapsed());
+        match prepared {
+            Ok(step) => self.propose_step(room, (step, reading), Some(choice)),
+            Err(NoStep::Refused(reason)) => {
+                self.refuse(room, choice, InputResult::Refused(reason.into()));
+            }
+            Err(NoStep::NotDue | NoStep::Trouble) => {
+                self.refuse(room, choice, InputResult::Choice(ChoiceResult::NotLegal));
+            }
+        }
+    }
+
+    /// Refuses a choice, unless this node's trouble may be the reason.
+    fn refuse(&mut self, room: &mut HostedRoom, choice: ForwardedChoice, refusal: InputResult) {
         if room.replica.trouble().is_some() {
             return room.owned.choices.push_front(choice);
         }
-        room.owned.refused[*seat] = Some((choice.id, Verdict::Refused(refusal.clone())));
-        answer(Verdict::Refused(refusal.clone()));
+        let (ForwardedChoice { id, seat, text, .. }, verdict) =
+            (choice, Verdict::Refused(refusal.clone()));
+        room.owned.refused[seat] = Some((id, verdict.clone()));
+        self.exchange.send(id.node, room.replica.room(), &Message::Verdict(id, verdict));
         if let InputResult::Refused(reason) = refusal
-            && let Ok(failure) =
-                self.prepare(room, Intent::Refused(*seat, choice.text.clone(), reason))
+            && let Ok(failure) = self.prepare(room, Intent::Refused(seat, text, reason))
         {
             self.propose_step(room, (failure, Added(None)), None);
         }
     }
 
-    fn run_due(&self, room: &mut HostedRoom) {
+    fn run_due(&mut self, room: &mut HostedRoom) {
         if room.ended
             || room.replica.progress().wake_at.is_none_or(|at| at > self.cluster.log_time())
         {
@@ -170,18 +237,22 @@ impl Worker {
         }
     }
 
-    fn prepare(&self, room: &mut HostedRoom, intent: Intent) -> Result<PreparedStep, NoStep> {
-        let call = CallContext {
+    fn next_call(&self, room: &HostedRoom) -> CallContext {
+        CallContext {
             now: self.cluster.log_time(),
             wall: WallTime(wall_ms()),
             input: room.replica.last_input() + 1,
-        };
-        let viewers = self.exchange.viewers(&room.replica);
+        }
+    }
+
+    fn prepare(&self, room: &mut HostedRoom, intent: Intent) -> Result<PreparedStep, NoStep> {
+        let (call, viewers) = (self.next_call(room), self.exchange.viewers(&room.replica));
         room.replica.owned_mut().ok_or(NoStep::NotDue)?.prepare(intent, call, &viewers)
     }
 
+    /// Publishes a step's transcript, and keeps the step for [`Self::commit_steps`].
     fn propose_step(
-        &self,
+        &mut self,
         room: &mut HostedRoom,
         (prepared, reading): (PreparedStep, AddedReading),
         choice: Option<ForwardedChoice>,
@@ -199,74 +270,6 @@ impl Worker {
             step,
             reading,
         };
-        let committing = commit(
-            self.exchange.clone(),
-            self.mailbox.clone(),
-            command,
-            Uncommitted { key, choice },
-        );
-        let save = || {
-            let saving = self
-                .exchange
-                .checkpoints
-                .take(&self.cluster)
-                .map(|it| Box::pin(propose(self.cluster.clone(), it)));
-            async {
-                if let Some(saving) = saving {
-                    saving.await;
-                }
-            }
-        };
-        let (first, second) = (save(), save());
-        self.runtime.spawn(async { _ = tokio::join!(first, second, committing) });
+        self.steps.prepared.push((command, Uncommitted { key, choice }));
     }
-}
-
-/// Proposes a step until its outcome is known. The worker gets it as an input, or else gets `uncommitted`.
-async fn commit(
-    exchange: Arc<Exchange>,
-    mailbox: Arc<Mailbox>,
-    command: CommitStep,
-    mut uncommitted: Uncommitted,
-) {
-    let (cluster, room) = (&exchange.cluster, command.room);
-    let (request, key) =
-        (cluster.next_request(), uncommitted.choice.as_ref().and_then(|it| it.key.clone()));
-    let _hold = cluster.hold(request);
-    let outcome = loop {
-        match cluster.submit(request, command.clone().into(), key.clone()).await {
-            Ok(committed) => break committed.outcome,
-            Err(ProposeError::Rejected(rejection)) => break Err(rejection),
-            Err(ProposeError::Stopped) => return,
-            Err(error) => debug!(room.id = %room, %error, "failed to commit a step; will retry"),
-        }
-        tokio::time::sleep(RETRY_DELAY).await;
-    };
-    let is_stored = |machine: &Machine, number: u32| {
-        let input =
-            machine.room(room).and_then(|it| it.inputs.get(number.checked_sub(1)? as usize));
-        input.and_then(|it| it.owned_step()) == Some(&command.step)
-    };
-    match outcome {
-        Ok(Reply::Numbered(it))
-            if cluster.read(|machine, _| is_stored(machine, it.number)).value =>
-        {
-            return;
-        }
-        // The reply is that of an earlier attempt by the client, or a restore has replaced the timeout.
-        Ok(_) => {}
-        Err(rejection) if rejection.is_stale() => {}
-        // The player's node sends the choice again, to whichever node then owns the battle.
-        Err(rejection) if rejection.concerns_node() => uncommitted.choice = None,
-        Err(rejection) => {
-            if let Some(choice) = uncommitted.choice.take() {
-                exchange.send(
-                    choice.id.node,
-                    room,
-                    &Message::Verdict(choice.id, Verdict::Rejected(rejection)),
-                );
-            }
-        }
-    }
-    mailbox.write(room, |work| work.uncommitted.push(uncommitted));
 }

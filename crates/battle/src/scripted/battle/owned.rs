@@ -3,24 +3,27 @@
 
 use std::collections::VecDeque;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use serde_json::value::RawValue;
 use serverv2_machine::{BattleVersion, Blob, Input, LeaveReason, NumberedInput, Seat};
 use serverv2_rules::record::StepTime;
 use serverv2_rules::{
-    Reply as _, RulesCommand, RulesError, RulesReply, Viewer as RulesViewer, Views,
+    CallEnd, PendingCall, Reply as _, Round, RulesCommand, RulesError, RulesReply,
+    Viewer as RulesViewer, Views,
 };
 
 use super::super::describe_error;
 use super::blocked::ValidateFailures;
 use super::calls::occasion;
+use super::prepare::BegunChoice;
 use super::views::rules_viewer;
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::owned::{
     CurrentViews, Intent, NoStep, NodeTrouble, OwnedBattle, PreparedStep, Transcript,
-    TranscriptKey, ViewTexts,
+    TranscriptKey, ValidChoice, ViewTexts,
 };
-use crate::engine::{CallContext, Viewer, Visible as _};
+use crate::engine::{CallContext, Selection, Viewer, Visible as _};
 
 /// The part of a battle that only matters with an owner.
 #[derive(Default)]
@@ -36,6 +39,8 @@ pub(super) struct Ownership {
     pub(super) is_own_step: bool,
     pub(super) validate_failures: ValidateFailures,
     pub(super) trouble: OnceLock<NodeTrouble>,
+    /// The choice whose call is in a round.
+    pub(super) begun: Option<Box<BegunChoice>>,
     /// The step that the rules have taken, and the rest of the battle has not.
     pub(super) prepared: Option<(TranscriptKey, Given)>,
     /// The replies for the current input, if it needs no call.
@@ -262,7 +267,8 @@ impl OwnedBattle for ScriptedBattle {
         let audience = self.audience(viewers);
         let mut prepared = match intent {
             Intent::Choice(seat, choice, received) => {
-                self.prepare_choice((seat, &choice, received), call, &audience)
+                let begun = self.begin_choice((seat, choice, received), call, audience)?;
+                return self.finish_choice(begun);
             }
             Intent::Refused(seat, choice, reason) => {
                 self.prepare_after_refusal((seat, &choice, &reason), call)
@@ -273,6 +279,40 @@ impl OwnedBattle for ScriptedBattle {
         }?;
         prepared.transcript.serves_spectators = audience.contains(&RulesViewer::Spectator);
         Ok(prepared)
+    }
+
+    fn can_begin(&self, seat: Seat, choice: &Selection) -> bool {
+        self.can_call_rules()
+            && self.battle_handle.lock().can_join_round()
+            && (self.results.is_some() || self.as_value(seat, choice).is_none())
+    }
+
+    fn last_call_cpu(&self) -> Duration {
+        self.battle_handle.lock().last_call_cpu()
+    }
+
+    fn begin(
+        &mut self,
+        choice: ValidChoice,
+        call: CallContext,
+        viewers: &[Viewer],
+        round: &mut Round,
+    ) -> Option<PendingCall> {
+        self.cpu_factor = 1;
+        let begun = self.begin_choice(choice, call, self.audience(viewers)).ok()?;
+        self.add_to_round(&begun, round).inspect(|_| self.ownership.begun = Some(Box::new(begun)))
+    }
+
+    fn end_call(&mut self) -> CallEnd {
+        let Some(mut begun) = self.ownership.begun.take() else { return CallEnd::Lost };
+        let end = self.take_from_round(&mut begun);
+        self.ownership.begun = (end != CallEnd::Lost).then_some(begun);
+        end
+    }
+
+    fn finish(&mut self) -> Result<PreparedStep, NoStep> {
+        let begun = self.ownership.begun.take().ok_or(NoStep::NotDue)?;
+        self.finish_choice(*begun)
     }
 
     fn owes_step(&self) -> bool {

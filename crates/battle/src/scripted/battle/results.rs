@@ -12,7 +12,8 @@ use serverv2_rules::record::StepTime;
 use serverv2_rules::result_codec;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{
-    ComputedStep, RulesCommand, RulesError, RulesReply, StepResult, Viewer as RulesViewer,
+    BattleHandle, ComputedStep, RulesCommand, RulesContext, RulesError, RulesReply, StepResult,
+    Viewer as RulesViewer,
 };
 
 use super::super::describe_error;
@@ -140,6 +141,24 @@ impl ScriptedBattle {
         forms: Option<&Forms>,
         viewers: &[RulesViewer],
     ) -> Result<(Blob, StepResult, Option<RulesReply>), NoResult> {
+        let computed = self.with_compute_context(header, |battle_handle, context| {
+            battle_handle.compute(command, forms, viewers, context)
+        });
+        let ComputedStep { result, restored, refused, lost, log, warnings } =
+            computed.map_err(NoResult::Failed)?;
+        self.log_output(warnings, log);
+        lost.map_or(Ok(()), |text| Err(NoResult::Lossy(RulesError::thrown(text))))?;
+        let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
+        let encoded = self.encode(header, result.reply.get(), result.state.get());
+        Ok((encoded.ok_or(NoResult::TooLarge)?, result, restored))
+    }
+
+    /// Passes the context of a step that [`Self::compute`] runs to `call`, and sets its time limit.
+    pub(super) fn with_compute_context<T>(
+        &mut self,
+        header: &StepHeader,
+        call: impl FnOnce(&mut BattleHandle, &RulesContext<'_>) -> T,
+    ) -> T {
         // A rebuild cannot compute the views that belong to single messages from the state.
         let all =
             (self.pool.info().views == "message").then(|| RulesViewer::all(self.players.count()));
@@ -148,15 +167,7 @@ impl ScriptedBattle {
             (input_seed(&self.seed, draw), self.limit(views.len()) / self.cpu_factor);
         let battle_handle = self.battle_handle.get_mut();
         battle_handle.set_time_limit(limit);
-        let computed =
-            battle_handle.compute(command, forms, viewers, &call_context(&seed, at, views));
-        let ComputedStep { result, restored, refused, lost, log, warnings } =
-            computed.map_err(NoResult::Failed)?;
-        self.log_output(warnings, log);
-        lost.map_or(Ok(()), |text| Err(NoResult::Lossy(RulesError::thrown(text))))?;
-        let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
-        let encoded = self.encode(header, result.reply.get(), result.state.get());
-        Ok((encoded.ok_or(NoResult::TooLarge)?, result, restored))
+        call(battle_handle, &call_context(&seed, at, views))
     }
 
     /// Returns the result that makes every replica fail with this error.
