@@ -53,7 +53,7 @@ pub use self::owned::{EndedBattle, ForwardedChoice, SpectatorFeed, Verdict};
 pub use self::repeat_close::is_queued_or_in_battle;
 pub use self::room::PeerDigest;
 pub use self::witness::{Wait, Witness};
-pub use self::work::{CommittedEnd, InputCause, OpenReplica, SeatSocket};
+pub use self::work::{CommittedEnd, InputCause, OpenReplica, QueryKind, SeatSocket};
 pub use super::replica::{BattleSubscriber, Closing};
 
 /// Runs a closure that emits several messages to sockets, and flushes them as one batch, with those of any batch around it.
@@ -281,7 +281,17 @@ impl BattleHost {
         room: RoomId,
         query: impl FnOnce(Option<&mut Replica>) + Send + 'static,
     ) {
-        self.exchange.query(room, query);
+        self.query(room, QueryKind::Any, query);
+    }
+
+    /// Like [`Self::with_replica`], for a query of a known kind.
+    pub fn query(
+        &self,
+        room: RoomId,
+        kind: QueryKind,
+        query: impl FnOnce(Option<&mut Replica>) + Send + 'static,
+    ) {
+        self.exchange.query(room, kind, query);
     }
 
     /// Runs `callback` on the room's worker, after the messages from all earlier work have been sent to its sockets.

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serverv2_base::system::random;
-use serverv2_battle::host::{ForwardedChoice, Verdict, Wait};
+use serverv2_battle::host::{ForwardedChoice, QueryKind, Verdict, Wait};
 use serverv2_battle::replica::Choice;
 use serverv2_machine::limits::{NODE_LOSS_GRACE_MIN_MS, TABLE_ABSENCE_MS};
 use serverv2_machine::{
@@ -274,7 +274,7 @@ impl Bot {
         (room, seat): (RoomId, Seat),
         wait: Option<Wait>,
     ) -> Option<()> {
-        let choice = service.query_replica(room, worker_deadline(), move |replica| {
+        let choice = service.query_as(QueryKind::Any, room, worker_deadline(), move |replica| {
             let replica = replica?;
             Some(Choice {
                 seat,

@@ -42,7 +42,15 @@ fn batch(choices: &[&str], wait_max: Duration) -> Vec<(CallEnd, String)> {
         (end, count.unwrap_or_else(|error| error.to_string()))
     };
     // The last one comes first, as a helper may take it.
-    battles.iter_mut().zip(choices).rev().map(finish).collect::<Vec<_>>().into_iter().rev().collect()
+    battles
+        .iter_mut()
+        .zip(choices)
+        .rev()
+        .map(finish)
+        .collect::<Vec<_>>()
+        .into_iter()
+        .rev()
+        .collect()
 }
 
 #[test]
@@ -108,6 +116,9 @@ fn stuck_runner_keeps_neither_a_round_nor_other_runners_waiting() {
     send(process, Signal::CONT);
     for (mut battle, call) in [(first, stuck), (second, behind), (elsewhere, free)] {
         await_end(&call);
-        assert_eq!((battle.battle_handle.end_call(), count(&mut battle, "go")), (CallEnd::Clean, 2));
+        assert_eq!(
+            (battle.battle_handle.end_call(), count(&mut battle, "go")),
+            (CallEnd::Clean, 2)
+        );
     }
 }

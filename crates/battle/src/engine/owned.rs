@@ -190,6 +190,9 @@ pub trait OwnedBattle {
     /// Whether this viewer's current view has been computed.
     fn has_view(&self, viewer: Viewer) -> bool;
 
+    /// Whether a checkpoint needs a call of the rules.
+    fn saves_by_call(&self) -> bool;
+
     /// Whether steps leave out the spectators' view, because it has failed or may be slow.
     fn skips_spectators(&self) -> bool;
 

@@ -115,6 +115,15 @@ impl Worker {
         deadlines.into_iter().for_each(|id| self.handle_deadline(id));
     }
 
+    /// Makes a room's poll timer expire now.
+    pub(super) fn poll_soon(&mut self, id: RoomId) {
+        if let Some(room) = self.rooms.get_mut(&id) {
+            self.poll_schedule.remove(&(room.poll_at, id));
+            room.poll_at = Instant::now();
+            self.poll_schedule.insert((room.poll_at, id));
+        }
+    }
+
     /// Returns the time at which the next poll timer expires.
     pub(super) fn next_poll(&self) -> Option<Instant> {
         self.poll_schedule.first().map(|(at, _)| *at)

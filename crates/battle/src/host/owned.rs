@@ -10,6 +10,7 @@ mod commits;
 mod ended;
 mod exchange;
 mod forward;
+mod light;
 mod rebuild;
 mod recovery;
 mod rounds;
@@ -20,6 +21,7 @@ mod steps;
 mod transcripts;
 
 use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::{LogTime, NodeId, NumberedInput, PerSeat, RequestId, RoomId, WallTime};
@@ -35,9 +37,8 @@ pub(super) use self::schedule::StepQueue;
 pub use self::spectators::SpectatorFeed;
 use self::steps::ChoiceInRound;
 use super::room::HostedRoom;
-use super::work::{QUERIES_MAX, ReplicaQuery, RoomWork};
+use super::work::{QUERIES_MAX, ReplicaQuery};
 use super::worker::Worker;
-use crate::engine::Viewer;
 use crate::engine::owned::TranscriptKey;
 use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 
@@ -68,6 +69,8 @@ pub(super) struct OwnedRoom {
     fetched: Option<TranscriptKey>,
     /// Whether no rebuild on this owner reaches what the players saw. The replica's error then fails the battle.
     is_given_up: bool,
+    /// The time that the last input has taken on this node.
+    pub(super) input_time: Duration,
 }
 
 impl HostedRoom {
@@ -135,31 +138,6 @@ impl HostedRoom {
         }
     }
 
-    /// Whether this work of a scripted battle needs only transcripts and cached views, or the step that has been prepared.
-    pub(super) fn is_light(&self, work: &RoomWork, me: NodeId) -> bool {
-        let replica = &self.replica;
-        let is_prepared = |input: &NumberedInput| {
-            !input.input.can_advance_rules()
-                || input.owned_step().is_some() && replica.transcript_for(input).is_none()
-        };
-        let has_views =
-            || replica.setup().players.seats().all(|seat| replica.has_view(Viewer::Player(seat)));
-        work.first_input_to_send().is_none()
-            && match work.coordinator.unwrap_or(self.coordinator) == me {
-                true => {
-                    work.queries.is_empty()
-                        && self.owned.queries.is_empty()
-                        && !work.takes_step
-                        && work.uncommitted.is_empty()
-                        && work.inputs.iter().all(is_prepared)
-                }
-                false => {
-                    !replica.has_rules()
-                        || self.owned.runs_until <= replica.last_input() && has_views()
-                }
-            }
-    }
-
     /// Returns the queries that may run now. While a step is being committed, the rules are ahead of what may be shown.
     pub(super) fn admit_queries(&mut self, mut queries: Vec<ReplicaQuery>) -> Vec<ReplicaQuery> {
         if self.replica.prepared().is_some() || self.replica.owes_step() && !self.ended {
@@ -176,7 +154,7 @@ impl Worker {
     /// Feeds the next input to a replica, with its transcript if it needs one. `is_live` says that it has just been
     /// committed.
     pub(super) fn consume_owned(&mut self, id: RoomId, input: &NumberedInput, is_live: bool) {
-        let me = self.cluster.node();
+        let (me, began) = (self.cluster.node(), Instant::now());
         let Some(room) = self.rooms.get_mut(&id) else { return };
         let key = room.replica.transcript_for(input).filter(|_| !room.owned.is_given_up);
         let runs_rules = room.coordinator == me && room.replica.has_rules();
@@ -207,6 +185,7 @@ impl Worker {
         room.replica.set_time_limit_factor(cpu_factor);
         // The caller has checked the input's number.
         _ = room.replica.consume(input);
+        room.owned.input_time = began.elapsed();
         let transcript = room.replica.owned_mut().and_then(|it| it.take_transcript());
         if room.replica.is_sound() {
             if let Some((key, transcript)) = key.zip(transcript) {

@@ -1,8 +1,9 @@
 //! Runs a battle worker, either on its own thread or on the thread that has just sent it work.
 //!
-//! A turn of the built-in engine takes less time than waking the worker's thread and then the sockets' thread again. If
-//! the worker is idle, a sender therefore does a small amount of such work itself. Scripted rules, new replicas, timers
-//! and larger amounts of work always go to the worker's thread, so a sender never waits for them.
+//! A turn of the built-in engine takes less time than waking the worker's thread and then the sockets' thread again, and so
+//! does a scripted step that has been run before. If the worker is idle, a sender therefore does a small amount of such work
+//! itself. Calls of scripted rules, new replicas, timers and larger amounts of work always go to the worker's thread, so a
+//! sender never waits for them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,6 +15,7 @@ use serverv2_machine::RoomId;
 use super::EmitBatcher;
 use super::background::lower_priority;
 use super::mailbox::{Delivery, Mailbox};
+use super::room::HostedRoom;
 use super::work::RoomWork;
 use super::worker::Worker;
 
@@ -23,6 +25,8 @@ const ROOMS_PER_FLUSH: usize = 8;
 const IDLE_SLEEP: Duration = Duration::from_secs(5);
 /// Maximum number of work items and inputs that a sender processes itself, for all workers together.
 pub(super) const INLINE_STEPS_MAX: usize = 32;
+/// A scripted input counts once more for each such time that its battle's last input has taken.
+const INLINE_STEP_TIME: Duration = Duration::from_micros(100);
 
 /// A worker, its mailbox and its thread.
 pub(super) struct WorkerThread {
@@ -59,9 +63,13 @@ impl WorkerThread {
         let is_light = |items: &[(RoomId, RoomWork)]| {
             let mut left = *steps;
             let fits = items.iter().all(|(id, work)| {
-                left.checked_sub(1 + work.inputs.len()).inspect(|rest| left = *rest).is_some()
+                let time = worker.rooms.get(id).map_or(Duration::ZERO, |it| it.owned.input_time);
+                let weight = 1 + time.div_duration_f32(INLINE_STEP_TIME) as usize;
+                left.checked_sub(1 + weight * work.inputs.len())
+                    .inspect(|rest| left = *rest)
+                    .is_some()
                     && work.setup.is_none()
-                    && !worker.is_scripted(*id, work)
+                    && !worker.may_call_rules(*id, work)
             });
             if fits {
                 *steps = left;
@@ -72,12 +80,19 @@ impl WorkerThread {
             drop(state);
             return self.mailbox.wake();
         };
-        let touched = items.iter().map(|(id, _)| *id).collect();
-        items.into_iter().for_each(|(id, work)| worker.process(id, work, false));
+        let mut touched = Vec::new();
+        for (id, work) in items {
+            worker.process(id, work, false);
+            match worker.rooms.get(&id).is_none_or(HostedRoom::is_quick_to_poll) {
+                true => touched.push(id),
+                false => worker.poll_soon(id),
+            }
+        }
         self.poll(worker, touched);
         let has_earlier_timer = worker.next_poll().is_some_and(|at| at < *sleeps_until);
+        let has_steps = worker.steps.is_ready();
         drop(state);
-        if has_earlier_timer {
+        if has_earlier_timer || has_steps {
             self.mailbox.interrupt();
         }
     }
@@ -130,7 +145,7 @@ fn deliver(worker: &mut Worker, delivery: Delivery, batcher: &EmitBatcher) -> Ve
             for position in 0..ROOMS_PER_FLUSH {
                 // Scripted rules may take long, so the messages of earlier rooms are flushed before they run.
                 let next =
-                    items.next_if(|(id, work)| position == 0 || !worker.is_scripted(*id, work));
+                    items.next_if(|(id, work)| position == 0 || !worker.may_call_rules(*id, work));
                 let Some((id, work)) = next else { break };
                 worker.process(id, work, reconcile);
                 touched.push(id);

@@ -16,8 +16,23 @@ use crate::replica::{BattleSubscriber, OnInput, Replica};
 pub(super) const QUERIES_MAX: usize = 64;
 /// Maximum number of departed sockets per seat in a work item.
 const DEPARTED_SOCKETS_MAX: usize = 8;
+
+/// What a query may ask a replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QueryKind {
+    /// Only what a player is shown: their view, their choices and the clocks. It may run on the sockets' runtime.
+    Player,
+    /// Anything, including what only a call of scripted rules can answer.
+    Any,
+}
+
 /// A closure to run on a replica. It receives `None` if there is no replica.
-pub(super) type ReplicaQuery = Box<dyn FnOnce(Option<&mut Replica>) + Send>;
+type OnReplica = Box<dyn FnOnce(Option<&mut Replica>) + Send>;
+
+pub(super) struct ReplicaQuery {
+    pub(super) kind: QueryKind,
+    pub(super) run: OnReplica,
+}
 
 /// Data for opening a replica.
 pub struct OpenReplica {

@@ -93,9 +93,15 @@ impl Worker {
         Self { helper_count: self.helper_count.clone(), ..worker }
     }
 
-    pub(super) fn is_scripted(&self, id: RoomId, work: &RoomWork) -> bool {
+    fn is_scripted(&self, id: RoomId, work: &RoomWork) -> bool {
         let setup = self.rooms.get(&id).map(|room| room.replica.setup()).or(work.setup.as_ref());
         setup.is_some_and(|setup| setup.pack.is_scripted())
+    }
+
+    /// Whether a work item may have to wait for scripted rules.
+    pub(super) fn may_call_rules(&self, id: RoomId, work: &RoomWork) -> bool {
+        self.is_scripted(id, work)
+            && !self.rooms.get(&id).is_some_and(|it| it.needs_no_rules(work, self.cluster.node()))
     }
 
     /// Processes a work item, unless its room needs a replay first.
@@ -186,8 +192,10 @@ impl Worker {
             work.queries = room.admit_queries(work.queries);
         }
         for query in work.queries {
-            self.flush_before_rules(id);
-            query(self.rooms.get_mut(&id).map(|room| &mut room.replica));
+            if !self.rooms.get(&id).is_some_and(|room| room.has_answer(query.kind)) {
+                self.flush_before_rules(id);
+            }
+            (query.run)(self.rooms.get_mut(&id).map(|room| &mut room.replica));
         }
         work.callbacks.into_iter().for_each(|callback| callback());
         RoomWork { removed: work.removed, ..RoomWork::default() }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use serverv2_battle::host::QueryKind;
 use serverv2_battle::replica::Replica;
 use serverv2_machine::{Machine, RoomId};
 use tokio::sync::oneshot;
@@ -71,8 +72,21 @@ impl Service {
     /// Runs `query` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is
     /// over and has no replica. If a live battle has no replica here yet, retries until the deadline `until`, which is
     /// extended while the battle is being replayed, or waits for its owner.
+    ///
+    /// It may ask only for [what a player is shown](QueryKind::Player).
     pub async fn query_replica<T: Send + 'static>(
         &self,
+        room: RoomId,
+        until: Instant,
+        query: impl FnOnce(Option<&mut Replica>) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        self.query_as(QueryKind::Player, room, until, query).await
+    }
+
+    /// Like [`Self::query_replica`], for a query of any kind.
+    pub(crate) async fn query_as<T: Send + 'static>(
+        &self,
+        kind: QueryKind,
         room: RoomId,
         mut until: Instant,
         mut query: impl FnOnce(Option<&mut Replica>) -> T + Send + 'static,
@@ -83,7 +97,7 @@ impl Service {
             let (reply, mut replied) = oneshot::channel();
             let pending_query = ReplicaQuery { query: Some(query), reply: Some(reply) };
             let query_on_worker = move |replica: Option<&mut Replica>| pending_query.run(replica);
-            self.host.batched(|| self.host.with_replica(room, query_on_worker));
+            self.host.batched(|| self.host.query(room, kind, query_on_worker));
             let replied = loop {
                 let replied =
                     timeout_at(until.min(Instant::now() + REPLICA_POLL_INTERVAL), &mut replied)

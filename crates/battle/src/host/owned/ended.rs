@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::exchange::{EndingRequest, Exchange, Message};
 use super::rebuild::Source;
-use crate::host::{BattleHost, BattleSubscriber, Closing, is_queued_or_in_battle};
+use crate::host::{BattleHost, BattleSubscriber, Closing, QueryKind, is_queued_or_in_battle};
 use crate::replica::{Ending, Recipient, Replica};
 
 /// Time for which a player waits for the ending before they get only the result. The npm client waits for 2 s.
@@ -215,7 +215,7 @@ impl Exchange {
         let EndingRequest { source, seat, cursor } = request;
         let (room, inputs) = (source.room, source.inputs.last().map_or(0, |it| it.number));
         let (sender, rendered) = oneshot::channel();
-        self.query(room, move |replica: Option<&mut Replica>| {
+        self.query(room, QueryKind::Any, move |replica: Option<&mut Replica>| {
             _ = sender.send(replica.and_then(|it| it.ending(inputs, seat, cursor)));
         });
         if let Ok(Some(ending)) = rendered.await {

@@ -23,6 +23,7 @@ use crate::engine::owned::{CurrentViews, Transcript, TranscriptKey};
 use crate::engines::Engines;
 use crate::host::mailbox::Mailboxes;
 use crate::host::witness::Witness;
+use crate::host::work::{QueryKind, ReplicaQuery};
 use crate::replica::Replica;
 
 /// Time for which a node waits for a transcript or a copy. It then runs the rules itself.
@@ -191,7 +192,7 @@ impl Exchange {
                     let description = replica.and_then(|it| exchange.description(it, needs_copy));
                     exchange.send(from, room, &Message::Description(id, description));
                 };
-                self.query(room, query);
+                self.query(room, QueryKind::Any, query);
             }
             Message::Ping { id, after } => {
                 let exchange = self.clone();
@@ -215,14 +216,16 @@ impl Exchange {
         }
     }
 
-    /// See [`BattleHost::with_replica`](crate::host::BattleHost::with_replica).
+    /// See [`BattleHost::query`](crate::host::BattleHost::query).
     pub(in crate::host) fn query(
         &self,
         room: RoomId,
+        kind: QueryKind,
         query: impl FnOnce(Option<&mut Replica>) + Send + 'static,
     ) {
+        let query = ReplicaQuery { kind, run: Box::new(query) };
         // A rejected query is dropped here, after the mailbox lock is released.
-        let _rejected = self.mailboxes.of(room).write(room, |work| work.add_query(Box::new(query)));
+        let _rejected = self.mailboxes.of(room).write(room, |work| work.add_query(query));
     }
 
     pub(super) fn description(&self, replica: &Replica, needs_copy: bool) -> Option<Description> {

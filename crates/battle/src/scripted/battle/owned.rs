@@ -404,6 +404,10 @@ impl OwnedBattle for ScriptedBattle {
         self.cached_view(viewer).is_some() || self.last == (0, 0) && !self.has_battle_wire()
     }
 
+    fn saves_by_call(&self) -> bool {
+        self.results.is_none() && self.pool.info().saves && self.has_rules()
+    }
+
     fn skips_spectators(&self) -> bool {
         self.ownership.skips_spectators
     }
