@@ -81,25 +81,35 @@
     return value;
   }
 
-  /** Calls a function that only reads the state, and awaits it. @param {string} name @param {unknown[]} given @returns {Steps} */
-  function* query(name, ...given) {
-    call.mutedIn = name;
-    const result = rules[name](...given);
-    if (!isPromise(result)) return result;
-    const pending = track(result, name);
+  /** Steps that are already over. `yield*` takes their value at once, which costs far less than a generator. */
+  const finished = { done: true, value: undefined, next: () => finished, [Symbol.iterator]: () => finished };
+
+  /** @param {Pending} pending @param {unknown} stream The random stream to restore afterwards, or null. @returns {Steps} */
+  function* awaited(pending, stream) {
     yield;
+    if (stream !== null) environment.restoreRandom(stream);
     return resultOf(pending);
   }
 
-  /** Like `query`, for a function that a replay may skip: it must not advance the random stream. @returns {Steps} */
-  function* observe(/** @type {string} */ name, /** @type {unknown[]} */ ...given) {
-    const stream = environment.forkRandom(name);
+  /** Calls a function that only reads the state, and awaits it. @param {string} name @param {unknown[]} given @param {unknown} stream See `awaited`. @returns {Steps} */
+  function ask(name, given, stream) {
+    call.mutedIn = name;
+    let pending = null;
     try {
-      return yield* query(name, ...given);
+      const result = rules[name](...given);
+      if (isPromise(result)) pending = track(result, name);
+      else finished.value = result;
     } finally {
-      environment.restoreRandom(stream);
+      if (pending === null && stream !== null) environment.restoreRandom(stream);
     }
+    return pending === null ? finished : awaited(pending, stream);
   }
+
+  /** The same for a function that draws from the call's random stream. It runs at once, so `yield*` must follow. @param {string} name @param {unknown[]} given */
+  const query = (name, ...given) => ask(name, given, null);
+
+  /** Like `query`, for a function that a replay may skip: it must not advance the random stream. @param {string} name @param {unknown[]} given */
+  const observe = (name, ...given) => ask(name, given, environment.forkRandom(name));
 
   /** Only author tools pay for the search for lossy values. @param {unknown} value @param {string} what */
   const json = (value, what, strictness = 'sent') => contract.json(value, what, call.request.lazy ? null : strictness);
@@ -334,8 +344,8 @@
   /** @param {unknown} state @param {number} seat @param {unknown} value @returns {Steps} The text from `validate`, or null. */
   function* refusalOf(state, seat, value) {
     // A tentative step runs once, and is undone after a refusal.
-    const ask = call.request.tentative ? observe : inspect;
-    return rules.validate ? contract.readRefusal(yield* ask('validate', state, seat, value), 'validate') : null;
+    const check = call.request.tentative ? observe : inspect;
+    return rules.validate ? contract.readRefusal(yield* check('validate', state, seat, value), 'validate') : null;
   }
 
   /** @param {any} request @returns {any[]} */
@@ -762,6 +772,7 @@
       if (call.answer === null) advance();
       const { answer } = call;
       if (answer !== null) call = null;
+      finished.value = undefined;
       return answer;
     },
 
