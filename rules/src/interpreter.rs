@@ -12,6 +12,8 @@ use rquickjs::{
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
+use crate::rng::chacha_block;
+
 const GLOBALS: &str = include_str!("js/globals.js");
 const ENVIRONMENT: &str = include_str!("js/environment.js");
 const CONTRACT: &str = include_str!("js/contract.js");
@@ -159,6 +161,9 @@ fn load<'js>(
 ) -> rquickjs::Result<([Function<'js>; 3], String)> {
     let () = eval(ctx, "globals.js", GLOBALS)?;
     let environment: Object<'_> = eval(ctx, "environment.js", ENVIRONMENT)?;
+    let block = |key: String, nonce, counter| Vec::from(chacha_block(&key, nonce, counter));
+    let use_native_blocks: Function<'_> = environment.get("useNativeBlocks")?;
+    let () = use_native_blocks.call((Function::new(ctx.clone(), block)?,))?;
     let contract: Object<'_> =
         eval::<Function<'_>>(ctx, "contract.js", CONTRACT)?.call((environment.clone(),))?;
     let forms: Object<'_> = eval(ctx, "forms.js", FORMS)?;

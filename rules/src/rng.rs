@@ -1,5 +1,7 @@
-//! Derives the RNG seed for each call to the rules.
+//! Derives the RNG seed for each call to the rules, and computes its stream for the built-in interpreter.
 
+use rand_chacha::ChaCha20Rng;
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use sha2::{Digest, Sha256};
 
 /// The generator behind `Math.random` and `crypto`. A battle keeps its generator, or it would replay differently.
@@ -39,6 +41,20 @@ pub fn input_seed(battle_seed: &BattleSeed, input: u32) -> String {
     hash.update(battle_seed.bytes);
     hash.update(input.to_le_bytes());
     hash.finalize()[..bytes].iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Does the same as `chachaBlock` in `js/environment.js`. Each eight digits of the key are one of its words.
+pub(crate) fn chacha_block(key: &str, nonce: u32, counter: u32) -> [i32; 16] {
+    let mut seed = [0; 32];
+    for (at, bytes) in seed.as_chunks_mut().0.iter_mut().enumerate() {
+        let word = key.get(8 * at..8 * at + 8).and_then(|it| u32::from_str_radix(it, 16).ok());
+        *bytes = word.unwrap_or(0).to_le_bytes();
+    }
+    let mut stream = ChaCha20Rng::from_seed(seed);
+    stream.set_stream(nonce.into());
+    stream.set_word_pos(16 * u128::from(counter));
+    // The interpreter stores signed words as integers, and larger ones as floats.
+    std::array::from_fn(|_| stream.next_u32().cast_signed())
 }
 
 #[cfg(test)]

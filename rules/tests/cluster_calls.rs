@@ -90,6 +90,22 @@ fn generator_is_chacha20_and_views_draw_from_another_stream() {
 }
 
 #[test]
+fn streams_of_a_key_never_change() {
+    let [chosen, viewed] =
+        draws("7d3b439c171fe715d84174f3e778d2561a964efa9a7834b59be1b990dbd0b76c");
+    assert_eq!(
+        chosen,
+        json!([
+            165, 178, 19, 129, 154, 150, 158, 35, 224, 237, 122, 147, 160, 104, 43, 90, 150, 151
+        ])
+    );
+    assert_eq!(
+        viewed,
+        json!([94, 131, 209, 45, 199, 189, 239, 80, 243, 22, 178, 163, 181, 133, 49, 208, 160, 80])
+    );
+}
+
+#[test]
 fn older_battles_keep_their_generator() {
     let [chosen, viewed] = draws("af19dffb4166f92db530c232cba6aecb");
     assert_eq!(

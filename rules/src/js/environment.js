@@ -47,29 +47,40 @@
   /** The words of ChaCha20's eight quarter rounds. */
   const QUARTERS = [0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15, 0, 5, 10, 15, 1, 6, 11, 12, 2, 7, 8, 13, 3, 4, 9, 14];
 
-  /** The key stream of ChaCha20 (RFC 8439). @param {number[]} key @param {number} nonce @returns {() => number} */
-  function chacha(key, nonce) {
-    const input = [0x61707865, 0x3320646e, 0x79622d32, 0x6b206574, ...key, -1, 0, nonce, 0];
-    let block = input;
-    let used = 16;
+  /** @param {string} hex @returns {number[]} */
+  function wordsOf(hex) {
+    const words = [];
+    for (let at = 0; at < hex.length; at += 8) words.push(Number.parseInt(hex.slice(at, at + 8), 16) | 0);
+    return words;
+  }
+
+  /**
+   * A block of ChaCha20's key stream (RFC 8439). V8 compiles this, and the interpreter replaces it with `useNativeBlocks`.
+   * @type {(hex: string, nonce: number, counter: number) => number[]}
+   */
+  let chachaBlock = (hex, nonce, counter) => {
+    const input = [0x61707865, 0x3320646e, 0x79622d32, 0x6b206574, ...wordsOf(hex), counter, 0, nonce, 0];
+    const block = input.slice();
+    for (let step = 0; step < 320; step += 4) {
+      const i = QUARTERS[step & 31], j = QUARTERS[(step + 1) & 31], k = QUARTERS[(step + 2) & 31], l = QUARTERS[(step + 3) & 31];
+      let a = block[i], b = block[j], c = block[k], d = block[l];
+      a = (a + b) | 0; d = turned(d ^ a, 16);
+      c = (c + d) | 0; b = turned(b ^ c, 12);
+      a = (a + b) | 0; d = turned(d ^ a, 8);
+      c = (c + d) | 0; b = turned(b ^ c, 7);
+      block[i] = a; block[j] = b; block[k] = c; block[l] = d;
+    }
+    for (let at = 0; at < 16; at += 1) block[at] = (block[at] + input[at]) | 0;
+    return block;
+  };
+
+  /** The key stream of ChaCha20. @param {string} hex The key. @param {number} nonce @returns {() => number} */
+  function chacha(hex, nonce) {
+    let block;
+    let drawn = 0;
     return () => {
-      if (used === 16) {
-        used = 0;
-        input[12] += 1;
-        block = input.slice();
-        for (let step = 0; step < 320; step += 4) {
-          const i = QUARTERS[step & 31], j = QUARTERS[(step + 1) & 31], k = QUARTERS[(step + 2) & 31], l = QUARTERS[(step + 3) & 31];
-          let a = block[i], b = block[j], c = block[k], d = block[l];
-          // Written out, because a call costs the interpreter more than the arithmetic.
-          a = (a + b) | 0; d ^= a; d = (d << 16) | (d >>> 16);
-          c = (c + d) | 0; b ^= c; b = (b << 12) | (b >>> 20);
-          a = (a + b) | 0; d ^= a; d = (d << 8) | (d >>> 24);
-          c = (c + d) | 0; b ^= c; b = (b << 7) | (b >>> 25);
-          block[i] = a; block[j] = b; block[k] = c; block[l] = d;
-        }
-      }
-      used += 1;
-      return (block[used - 1] + input[used - 1]) >>> 0;
+      if ((drawn & 15) === 0) block = chachaBlock(hex, nonce, drawn / 16);
+      return block[drawn++ & 15] >>> 0;
     };
   }
 
@@ -84,9 +95,7 @@
   /** @returns {() => number} The generator of the current stream. */
   function generator() {
     if (typeof stream !== 'number') return stream;
-    const key = [];
-    for (let at = 0; at < hexKey.length; at += 8) key.push(Number.parseInt(hexKey.slice(at, at + 8), 16) | 0);
-    stream = key.length === 8 ? chacha(key, stream) : xoshiro(key);
+    stream = hexKey.length === 64 ? chacha(hexKey, stream) : xoshiro(wordsOf(hexKey));
     return stream;
   }
 
@@ -160,6 +169,11 @@
 
   return {
     shown,
+
+    /** @param {typeof chachaBlock} native */
+    useNativeBlocks(native) {
+      chachaBlock = native;
+    },
 
     /** Sets the generator and the clock for a call, and empties the console. @param {string} seed @param {number} time */
     reset(seed, time) {
