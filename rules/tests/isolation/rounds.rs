@@ -80,7 +80,20 @@ fn only_the_call_of_a_batch_that_uses_up_the_memory_fails() {
     let ended = batch(&["go", "crumbs", "go"], FOR_EVER);
     let results: Vec<_> = ended.iter().map(|(_, result)| result).collect();
     assert_eq!(results, ["1", "InternalError: out of memory", "1"]);
-    assert_eq!([ended[1].0, ended[2].0], [CallEnd::Lost; 2]);
+}
+
+#[test]
+fn calls_of_a_batch_that_loses_its_runner_are_repeated_alone() {
+    let (_pool, mut battles, process) = battles_sharing_runner();
+    stop(process);
+    let mut round = Round::default();
+    let calls = battles.each_mut().map(|battle| begin(battle, "go", &mut round));
+    round.run(Duration::ZERO);
+    send(process, Signal::KILL);
+    for (mut battle, call) in battles.into_iter().zip(calls) {
+        await_end(&call);
+        assert_eq!((battle.battle_handle.end_call(), count(&mut battle, "go")), (CallEnd::Lost, 2));
+    }
 }
 
 #[test]
