@@ -168,6 +168,7 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     described.remove("correspondenceChanged");
     described.remove("missedMessages");
     described.remove("rematchOffers");
+    described.remove("battleStep");
     assert_eq!(received.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
 }
 

@@ -1,6 +1,7 @@
 //! Limits on Socket.IO.
 
 use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
+use serverv2_battle::replica::{STEP_CHOICES_BYTES_MAX, STEP_MESSAGES_MAX};
 use serverv2_gateway::socketio::admission::CONNECT_ATTEMPTS_MAX;
 use serverv2_gateway::socketio::arguments::EVENT_BYTES_MAX;
 use serverv2_gateway::socketio::heartbeat::SILENCE_TIMEOUT;
@@ -61,8 +62,10 @@ pub(super) fn rows() -> Vec<LimitRow> {
             "a `pong` each 5 s",
             "the client is disconnected if it sends too many for too long"),
         ("Events queued behind an earlier one", count(INBOX_MAX), "six", "the client is disconnected"),
-        ("Packets queued for one client, without battle messages", count(UNSENT_PACKETS_MAX), "a few", "the client is disconnected"),
+        ("Packets queued for one client, without `battleEvent`s", count(UNSENT_PACKETS_MAX), "a few", "the client is disconnected"),
         ("Packets queued for one client", count(UNSENT_MESSAGES_MAX), "about ten per turn", "the client is disconnected"),
+        ("Messages in one `battleStep`", count(STEP_MESSAGES_MAX), "two or three", "the step is sent as several events"),
+        ("Choices in a `battleStep`, with the optional ones", bytes(STEP_CHOICES_BYTES_MAX), "under 2 KB", "they are left out, and the client asks for them"),
         ("Time without any traffic from a client", time(SILENCE_TIMEOUT),
             "each `ping` is answered immediately",
             "the client is disconnected"),

@@ -31,6 +31,7 @@ const EVENTS: &[&str] = &[
     "sessionOpened",
     "sessionClosing",
     "battleDetails",
+    "battleStep",
 ];
 
 pub(crate) struct Source {

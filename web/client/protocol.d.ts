@@ -275,6 +275,22 @@ export type BattleResult = {
 /** Whether a battle has started or ended. */
 export type BattleStatus = "Unstarted" | "On" | "Ended"
 
+/** What one step of a scripted battle changes for a player. */
+export type BattleStep = {
+  /** The player's choices after a step that has a prompt. If they are absent after one, ask for them. */
+  choices?: Array<unknown>
+  /** All players' clocks, in the order of their seats. Absent if counting down gives the same. */
+  clocks?: Array<StepClock>
+  /** In order, each as the argument of a `battleEvent`. */
+  messages: Array<BattleMessage>
+  /** With `choices`: the optional ones, unless the rules never offer any. */
+  optional?: Array<unknown>
+  /** With `choices`: the number of the prompt, if the player has to choose. */
+  prompt?: number
+  /** With `clocks`: the wall-clock time of their reading, in milliseconds. */
+  timestamp?: number
+}
+
 /** The state of a battle as one viewer may see it. */
 export type BattleView = {
   /** Current phase. */
@@ -945,6 +961,21 @@ export type StatsView = {
   weight: Number
 }
 
+/** A `ClockSnapshot` without what the client already has. */
+export type StepClock = {
+  config?: TimerConfig
+  hasActiveAnimations?: boolean
+  hasLeft?: boolean
+  isHidden?: boolean
+  isOut?: boolean
+  pauseReason?: PauseReason
+  /** Absent, like `config`, if both are as in this connection's last step with clocks. */
+  playerId?: NanoIdText
+  remainingTotalTime: number
+  remainingTurnTime: number
+  state: TimerPhase
+}
+
 /** Target of a skill. */
 export type Target = "self" | "opponent"
 
@@ -1002,6 +1033,8 @@ export interface ServerEvents {
   battleEvent: (argument: BattleMessage) => void
   /** The state of the running battle, after a reconnect. */
   battleReconnect: (argument: BattleReconnect) => void
+  /** A step of a scripted battle: its messages, this player's choices and the clocks. */
+  battleStep: (argument: BattleStep) => void
   /** The connection was refused. */
   connect_error: (argument: {
     /** Why. */

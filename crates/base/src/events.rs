@@ -320,11 +320,13 @@ pub enum Push {
     MissedMessages,
     /// The rematches that other players offer to such a client.
     RematchOffers,
+    /// One step of a scripted battle, for such a client that has asked for steps.
+    BattleStep,
 }
 
 impl Push {
     /// All pushed events.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 20] = [
         Self::Ping,
         Self::UpdateState,
         Self::MatchSuccess,
@@ -344,6 +346,7 @@ impl Push {
         Self::CorrespondenceChanged,
         Self::MissedMessages,
         Self::RematchOffers,
+        Self::BattleStep,
     ];
 
     /// Returns the event's wire name.
@@ -368,6 +371,7 @@ impl Push {
             Self::CorrespondenceChanged => "correspondenceChanged",
             Self::RematchOffers => "rematchOffers",
             Self::MissedMessages => "missedMessages",
+            Self::BattleStep => "battleStep",
         }
     }
 }

@@ -8,6 +8,7 @@
 mod checkpoint;
 mod choices;
 mod clients;
+mod delivery;
 mod ending;
 mod fanout;
 mod frozen;
@@ -29,7 +30,8 @@ use serverv2_machine::{
     RecordTurn, RoomId, RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
 };
 
-pub use self::choices::{Choice, Offer};
+pub use self::choices::{Choice, Offer, SeatChoices};
+pub use self::delivery::{STEP_CHOICES_BYTES_MAX, STEP_MESSAGES_MAX, SeatMessage, Step};
 pub use self::ending::Closing;
 pub(crate) use self::ending::{Ending, Recipient};
 use self::fanout::Fanout;
@@ -67,6 +69,12 @@ pub trait BattleSubscriber: Send + Sync {
     fn is_extended(&self) -> bool {
         false
     }
+    /// Whether the client gets each input of a scripted battle through `step`, instead of `battle_event` and `clocks`.
+    fn takes_steps(&self) -> bool {
+        false
+    }
+    /// Sends a step, if the client takes steps.
+    fn step(&self, _step: Step<'_>) {}
     /// Sends a message, rendered for this viewer.
     fn battle_event(&self, message: &WireMessage<'_>);
     /// Sends notice that the room is closed.

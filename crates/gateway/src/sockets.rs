@@ -14,6 +14,7 @@ pub mod rate_limiter;
 pub(crate) mod responder;
 pub mod send_queue;
 pub(crate) mod socket;
+pub(crate) mod steps;
 mod subscriber;
 pub(crate) mod traffic;
 pub(crate) mod wire;

@@ -22,6 +22,9 @@ pub trait BattleForms {
     /// Searches for a random value that this player may choose now.
     fn random_value(&self, seat: Seat, draw: u32) -> Option<Json>;
 
+    /// Returns the size of all choices and forms that this player is offered, in bytes of JSON.
+    fn offered_bytes(&self, seat: Seat) -> usize;
+
     /// Returns this player's optional choices and forms, or `None` if the rules never offer any.
     fn optional(&self, seat: Seat) -> Option<Vec<Json>>;
 

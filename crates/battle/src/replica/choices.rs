@@ -1,8 +1,9 @@
-//! Checks a player's choice before it is proposed: on the replica, or on another thread against an [`Offer`].
+//! Lists a player's choices, and checks one before it is proposed: on the replica, or on another thread against an [`Offer`].
 
+use serde_json::Value as Json;
 use serverv2_machine::{BattleVersion, Input, RoomId, Seat};
 
-use super::{InputResult, Replica};
+use super::{InputResult, Replica, STEP_CHOICES_BYTES_MAX};
 use crate::engine::{ChoiceResult, Selection};
 
 /// A choice as a client has sent it.
@@ -13,6 +14,17 @@ pub struct Choice {
     pub selection: Selection,
     /// The prompt that it answers, if the client has named it.
     pub prompt: Option<u64>,
+}
+
+/// All that a player may choose now, as their client is told.
+#[derive(Debug)]
+pub struct SeatChoices {
+    /// The choices and forms for their move.
+    pub listed: Vec<Selection>,
+    /// The number of their prompt, if they have to choose.
+    pub prompt: Option<u32>,
+    /// Their optional choices and forms, or `None` if the rules never offer any.
+    pub optional: Option<Vec<Json>>,
 }
 
 /// The choices of a player who has yet to choose, except surrendering.
@@ -42,6 +54,21 @@ impl Offer {
 }
 
 impl Replica {
+    /// Returns a player's choices.
+    pub fn choices_of(&self, seat: Seat) -> SeatChoices {
+        SeatChoices {
+            listed: self.available(seat),
+            prompt: self.progress.pending.contains(&seat).then(|| self.prompt(seat)),
+            optional: self.battle.forms().and_then(|it| it.optional(seat)),
+        }
+    }
+
+    /// Returns the choices to send with a step, unless they are too large, or a step that is due may still change them.
+    pub(super) fn choices_for_step(&self, seat: Seat) -> Option<SeatChoices> {
+        let fits = self.battle.forms()?.offered_bytes(seat) <= STEP_CHOICES_BYTES_MAX;
+        (fits && !self.owes_step() && !self.is_over()).then(|| self.choices_of(seat))
+    }
+
     /// Returns the input for a choice, or the result with which it is refused.
     pub fn resolve(&self, choice: Choice) -> Result<Input, InputResult> {
         let Choice { seat, selection, prompt } = choice;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serverv2_machine::{EndReason, LogTime, Score, Seat, Seats, SocketId, WallTime};
 
+use super::delivery::render;
 use super::{AfterReady, BattleSubscriber, Closing, MissedMessage, Replica, Resumed};
 use crate::engine::Viewer;
-use crate::engine::delta::Delta;
 use crate::engine::message::WireMessage;
 use crate::engine::view::View;
 
@@ -131,7 +131,7 @@ impl Replica {
     ) -> Option<T> {
         let end = self.fanout.battle_end.as_ref().filter(|_| !self.broken)?;
         let view = self.battle.view(Viewer::Player(seat));
-        end.for_seat(seat, Delta::between_views(None, &view).as_ref()).map(|end| send(&end))
+        render((end, seat), (None, &view), send)
     }
 
     /// Resends the state, when due, to players who reconnected and whose clients may not have recovered.

@@ -1,5 +1,5 @@
 //! Fans a replica's messages out to its local viewers, and tracks what each has received. This is the sink that the
-//! engine calls.
+//! engine calls. A player's messages of a scripted battle are kept until the end of their input (`replica/delivery.rs`).
 //!
 //! Clients count their clocks down locally, so a player is only sent their clocks when these deviate from that
 //! countdown. Clients that may not be processing messages are also sent full states (`replica/frozen.rs`).
@@ -15,6 +15,7 @@ use serverv2_machine::{
 use sha2::digest::common::hazmat::SerializableState as _;
 use sha2::{Digest as _, Sha256};
 
+use super::delivery::{Delivery, SeatMessage, render};
 use super::frozen::{AfterReady, Frozen};
 use super::missed::{Missed, SavedCorrespondence, SavedHistory};
 use super::{BattleSubscriber, Closing, OnMessage};
@@ -38,7 +39,9 @@ struct Observer {
 
 struct SeatSubscription {
     subscriber: Arc<dyn BattleSubscriber>,
-    /// The view that the client has, or `None` before the battle's first message.
+    /// The messages of the current input, in a scripted battle.
+    unsent: Vec<SeatMessage>,
+    /// The view that the client has after those, or `None` before the battle's first message.
     last_view: Option<View>,
     /// Number of the battle's messages that this view reflects.
     messages_sent: u64,
@@ -92,18 +95,23 @@ fn shown<'a>(
 }
 
 impl SeatSubscription {
-    /// Sends the player their clocks, unless their client's countdown already matches.
-    fn send_clocks(&mut self, seat: Seat, clocks: &[ClockSnapshot]) {
-        let clocks = shown(&*self.subscriber, seat, clocks);
+    /// Returns the clocks to send to the player, unless their client's countdown already matches.
+    fn take_clocks(
+        &mut self,
+        seat: Seat,
+        mut clocks: Seats<ClockSnapshot>,
+    ) -> Option<Vec<ClockSnapshot>> {
+        ClockSnapshot::conceal(&mut clocks, Some(seat));
+        let clocks = shown(&*self.subscriber, seat, clocks.as_slice());
         let is_predicted = clocks.iter().enumerate().all(|(at, clock)| match self.clocks.get(at) {
             // The clocks are not running before the battle starts.
             None => clock.state == TimerPhase::Stopped,
             Some(sent) => sent.predicts(clock),
         });
-        if !is_predicted {
-            self.subscriber.clocks(clocks);
+        (!is_predicted).then(|| {
             clocks.clone_into(&mut self.clocks);
-        }
+            clocks.to_vec()
+        })
     }
 }
 
@@ -203,6 +211,7 @@ impl Fanout {
         let messages_sent = self.messages;
         self.subscriptions[seat] = Some(Box::new(SeatSubscription {
             subscriber,
+            unsent: Vec::new(),
             last_view,
             messages_sent,
             last_input,
@@ -245,20 +254,33 @@ impl Fanout {
         .collect()
     }
 
-    /// Called after all messages of an input have been sent, with the resulting clocks.
-    pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: &Seats<ClockSnapshot>) {
-        for (subscription, seat) in self.subscriptions.iter_mut().zip(Seat::ALL) {
-            // Skip sockets that already got this input from the replica that this one replaces.
-            let Some(subscription) =
-                subscription.as_mut().filter(|it| it.last_input < input.number)
-            else {
-                continue;
-            };
-            subscription.last_input = input.number;
-            let mut clocks = clocks.clone();
-            ClockSnapshot::conceal(&mut clocks, Some(seat));
-            subscription.send_clocks(seat, clocks.as_slice());
-        }
+    /// Called after all messages of an input, with the resulting clocks. Returns what the sockets have yet to be sent.
+    pub(super) fn finish_input(
+        &mut self,
+        input: &NumberedInput,
+        clocks: &Seats<ClockSnapshot>,
+    ) -> Vec<Delivery> {
+        let is_scripted = self.is_scripted();
+        let all = Seat::ALL.into_iter().zip(self.subscriptions.iter_mut());
+        all.filter_map(|(seat, subscription)| {
+            let it = subscription.as_mut()?;
+            // A socket may have got this input from the replica that this one replaces.
+            let is_new = it.last_input < input.number;
+            it.last_input = it.last_input.max(input.number);
+            let clocks = is_new.then(|| it.take_clocks(seat, clocks.clone())).flatten();
+            (clocks.is_some() || !it.unsent.is_empty()).then(|| Delivery {
+                seat,
+                subscriber: it.subscriber.clone(),
+                is_step: is_scripted && it.subscriber.takes_steps(),
+                messages: std::mem::take(&mut it.unsent),
+                clocks,
+            })
+        })
+        .collect()
+    }
+
+    fn is_scripted(&self) -> bool {
+        self.missed.is_some()
     }
 
     /// Records that this socket's client has loaded the battle. `clocks` are given if the battle is running.
@@ -367,6 +389,7 @@ impl Sink for Fanout {
         if let Some(end) = self.actual_end {
             message.set_actual_end_reason(end);
         }
+        let is_scripted = self.is_scripted();
         for seat in Seat::ALL {
             let Some(subscription) = &mut self.subscriptions[seat] else { continue };
             if subscription.messages_sent >= self.messages {
@@ -378,9 +401,13 @@ impl Sink for Fanout {
                 continue;
             }
             let view = state.view(Viewer::Player(seat));
-            let change = Delta::between_views(subscription.last_view.as_ref(), &view);
-            if let Some(message) = message.for_seat(seat, change.as_ref()) {
-                subscription.subscriber.battle_event(&message);
+            if is_scripted {
+                let (before, after) = (subscription.last_view.take(), view.clone());
+                let message = message.clone();
+                subscription.unsent.push(SeatMessage { message, seat, before, after });
+            } else {
+                let views = (subscription.last_view.as_ref(), &view);
+                render((&message, seat), views, |it| subscription.subscriber.battle_event(it));
             }
             subscription.last_view = Some(view);
             subscription.messages_sent = self.messages;

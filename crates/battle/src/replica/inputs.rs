@@ -4,6 +4,7 @@
 use serverv2_machine::{EndReason, Input, NumberedInput, PerSeat, Reading, Score, Seat};
 use serverv2_rules::form::is_optional;
 
+use super::delivery::Delivery;
 use super::held::HeldMessages;
 use super::{DIGEST_EVERY, DIGESTS_KEPT, InputResult, Replica};
 use crate::engine::{AnimationRequest, Battle, CallContext, ChoiceResult, Sink};
@@ -142,17 +143,6 @@ impl Replica {
     ) {
         self.is_incomplete |= self.trouble().is_some();
         let is_damaged = self.is_damaged();
-        if !is_damaged {
-            self.fanout.missed.iter_mut().for_each(|missed| missed.begin_input(input));
-            if let Some(messages) = messages {
-                messages.release(&mut self.fanout, self.battle.as_ref());
-            }
-            for waiter in self.waiting.remove(&input.number).unwrap_or_default() {
-                waiter(Some(&result));
-            }
-            self.last_step.published = input.number;
-        }
-        self.results.push(result);
         let before = std::mem::replace(&mut self.progress, self.battle.progress());
         for &seat in &self.progress.pending {
             if answered[seat] || !before.pending.contains(&seat) {
@@ -164,8 +154,11 @@ impl Replica {
                 self.prompts[seat] = input.number;
             }
         }
-        if self.is_watched() && !is_damaged {
-            self.fanout.finish_input(input, &self.battle.clocks(input.at, input.wall));
+        if !is_damaged {
+            self.deliver(input, &result, messages);
+        }
+        self.results.push(result);
+        if !is_damaged {
             self.publish_offers();
         }
         if input.number.is_multiple_of(DIGEST_EVERY) && !is_damaged {
@@ -174,6 +167,31 @@ impl Replica {
             }
             self.digests.push_back((input.number, self.fanout.digest()));
         }
+    }
+
+    /// Sends the viewers what an input has changed, and its result to those who wait for it.
+    fn deliver(
+        &mut self,
+        input: &NumberedInput,
+        result: &InputResult,
+        messages: Option<HeldMessages>,
+    ) {
+        self.fanout.missed.iter_mut().for_each(|missed| missed.begin_input(input));
+        if let Some(messages) = messages {
+            messages.release(&mut self.fanout, self.battle.as_ref());
+        }
+        let deliveries = match self.is_watched() {
+            true => self.fanout.finish_input(input, &self.battle.clocks(input.at, input.wall)),
+            false => Vec::new(),
+        };
+        for delivery in &deliveries {
+            delivery.send_before_ack(|seat| self.choices_for_step(seat));
+        }
+        for waiter in self.waiting.remove(&input.number).unwrap_or_default() {
+            waiter(Some(result));
+        }
+        deliveries.iter().for_each(Delivery::send_after_ack);
+        self.last_step.published = input.number;
     }
 }
 

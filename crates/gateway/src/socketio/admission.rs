@@ -67,6 +67,7 @@ struct Handshake {
     replaces: Option<String>,
     seats: Option<String>,
     resume: Option<String>,
+    steps: Option<String>,
 }
 
 impl Handshake {
@@ -82,6 +83,11 @@ fn is_on(flag: Option<&str>) -> bool {
 /// Returns whether a client asks for the extended protocol (docs/protocol §3.13).
 pub(super) fn is_extended(socket: &SocketRef) -> bool {
     is_on(Handshake::of(socket).extended.as_deref())
+}
+
+/// Returns whether a client asks for one event per step of a scripted battle (docs/protocol §3.17).
+pub(super) fn takes_steps(socket: &SocketRef) -> bool {
+    is_on(Handshake::of(socket).steps.as_deref())
 }
 
 /// Returns the largest number of seats that a client can show, or 0 if it knows only battles of two.

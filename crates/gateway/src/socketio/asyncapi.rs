@@ -22,6 +22,7 @@ use utoipa::ToSchema;
 
 use crate::sockets::extended::{BattleDetails, MissedMessages, SessionClosing, SessionOpened};
 use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo};
+use crate::sockets::steps::BattleStep;
 use crate::sockets::wire::{
     BattleReconnect, HandshakeError, MatchSuccess, OpponentDisconnected, OpponentReconnected,
     RateLimitWarning, ReconnectTest, RoomClosed, ServerState, Status, TimerSnapshot,
@@ -163,6 +164,7 @@ fn push_schema(push: Push) -> Option<Value> {
         Push::SessionClosing => Some(schema_ref::<SessionClosing>()),
         Push::BattleDetails => Some(schema_ref::<BattleDetails<'static>>()),
         Push::MissedMessages => Some(schema_ref::<MissedMessages<'static>>()),
+        Push::BattleStep => Some(schema_ref::<BattleStep<'static>>()),
         Push::CorrespondenceChanged => Some(json!({"type": "object"})),
     }
 }
@@ -195,6 +197,7 @@ fn document() -> Value {
             "takeOver": {"type": "boolean", "description": "With `extended`: continues the session that holds the player's battle, private room or ticket."},
             "replaces": {"type": "string", "description": "With `extended`: the ids of this client's last sockets, separated by commas. If another socket has the session, the handshake is refused with `REPLACED`."},
             "resume": {"type": "string", "description": "With `extended`: asks for `missedMessages` in every scripted battle. It is `true`, or `<roomId>:<next>:<epoch>` if the client has that battle's messages before the `sequenceId` `next`."},
+            "steps": {"type": "boolean", "description": "With `extended`: asks for one `battleStep` per step of a scripted battle, in place of its `battleEvent`s and `timerSnapshot`."},
             "seats": {"type": "integer", "description": "The largest number of players that the client can show. Without it, the client is refused any queue, room or battle that may not have two."},
             "lang": {"type": "string", "description": "A language tag. Texts are in English unless it is absent or Chinese."},
         },
@@ -353,6 +356,7 @@ fn schemas() -> Value {
     collect::<crate::sockets::correspondence::Correspondence>(&mut found);
     collect::<BattleDetails<'static>>(&mut found);
     collect::<MissedMessages<'static>>(&mut found);
+    collect::<BattleStep<'static>>(&mut found);
     collect::<RematchOffers>(&mut found);
     collect::<PrivateRoomInfo<'static>>(&mut found);
     collect::<PrivateRoomEvent<'static>>(&mut found);

@@ -99,13 +99,7 @@ impl Gateway {
             };
             match responder.event() {
                 Event::GetState => responder.success(replica.battle().view(Viewer::Player(seat))),
-                Event::GetAvailableSelection => {
-                    let choices = replica.available(seat);
-                    let choices: Vec<_> = choices.iter().map(|it| it.on_wire(own)).collect();
-                    let is_prompted = replica.progress().pending.contains(&seat);
-                    let optional = replica.battle().forms().and_then(|it| it.optional(seat));
-                    responder.choices(choices, is_prompted.then(|| replica.prompt(seat)), optional);
-                }
+                Event::GetAvailableSelection => responder.choices(replica.choices_of(seat)),
                 Event::GetPlayerTimerState => {
                     let wanted = player.unwrap_or_else(|| own.to_string());
                     let found =

@@ -8,7 +8,7 @@ use serde_json::json;
 use serverv2_base::events::Event;
 use serverv2_base::traces::EventSpan;
 use serverv2_battle::engine::{AnimationStart, ChoiceResult};
-use serverv2_battle::replica::InputResult;
+use serverv2_battle::replica::{InputResult, SeatChoices};
 use serverv2_machine::{Posted, Reply, SessionKey};
 use serverv2_service::correspondence::invitation_code;
 use serverv2_service::{Error, Responder as _};
@@ -76,12 +76,8 @@ impl Responder {
 
     /// Sends a list of choices, and to a client of the extended protocol the number of the prompt. Rules with optional
     /// choices have clients that expect both.
-    pub(crate) fn choices<T: Serialize>(
-        self,
-        data: T,
-        prompt: Option<u32>,
-        optional: Option<Vec<serde_json::Value>>,
-    ) {
+    pub(crate) fn choices(self, SeatChoices { listed, prompt, optional }: SeatChoices) {
+        let data: Vec<_> = listed.iter().map(|it| it.on_wire(self.session().player)).collect();
         match self.socket.is_extended || optional.is_some() {
             true => self.respond(&Envelope::Prompt { data, prompt, optional }),
             false => self.success(data),

@@ -21,6 +21,7 @@ use tracing::debug;
 
 use super::disconnector::Disconnector;
 use super::send_queue::SendQueue;
+use super::steps::KnownClocks;
 use super::traffic::Traffic;
 use crate::secret_id::Alias;
 
@@ -35,6 +36,8 @@ pub(crate) struct LocalSocket {
     pub(super) listens_late: AtomicBool,
     /// The seat whose battle credits the round trip time, with the time that was last recorded.
     pub(crate) credited: Mutex<Option<RecordRoundTrip>>,
+    /// Locked while a step is sent, because the next one builds on it.
+    pub(super) known_clocks: Mutex<KnownClocks>,
     pub(super) send_queue: Arc<SendQueue>,
 }
 
@@ -58,8 +61,8 @@ impl LocalSocket {
         let (id, player) = (client.id.clone(), client.session.player);
         let alias = client.secret.map(|secret| Alias { secret, player });
         let send_queue = SendQueue::new(id, (player, alias), io, traffic, disconnector, closed);
-        let (listens_late, credited) = Default::default();
-        Self { client, alias, language, listens_late, credited, send_queue }
+        let (listens_late, credited, known_clocks) = Default::default();
+        Self { client, alias, language, listens_late, credited, known_clocks, send_queue }
     }
 
     /// Returns a socket of the node, if it is a Socket.IO socket.

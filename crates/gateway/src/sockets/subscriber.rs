@@ -11,7 +11,7 @@ use serverv2_battle::engine::view::View;
 use serverv2_battle::engine::{ClockSnapshot, reason_on_wire};
 use serverv2_battle::host::BattleSubscriber;
 use serverv2_battle::places::Place;
-use serverv2_battle::replica::{Closing, MissedMessage, Offer, Resumed};
+use serverv2_battle::replica::{Closing, MissedMessage, Offer, Resumed, Step};
 use serverv2_machine::{Outcome, PlayerId, RecordRoundTrip, RoomId, Seat, Seats, SocketId};
 use serverv2_service::sockets::{Client, DisconnectReason, Notice, Socket};
 
@@ -19,6 +19,7 @@ use super::errors::ack_error;
 use super::extended::{BattleDetails, MissedMessages, SessionClosing, SessionOpened};
 use super::private_rooms::{PrivateRoomEvent, events_for};
 use super::socket::LocalSocket;
+use super::steps::BattleStep;
 use super::wire::{
     AckError, BattleReconnect, Envelope, MatchSuccess, Opponent, OpponentDisconnected,
     OpponentReconnected, ReconnectTest, RoomClosed, TimerSnapshot,
@@ -133,6 +134,15 @@ impl BattleSubscriber for LocalSocket {
 
     fn is_extended(&self) -> bool {
         self.is_extended
+    }
+
+    fn takes_steps(&self) -> bool {
+        self.takes_steps
+    }
+
+    fn step(&self, step: Step<'_>) {
+        let mut known = self.known_clocks.lock();
+        self.push(Push::BattleStep, &BattleStep::new(step, self.session.player, &mut known));
     }
 
     fn battle_event(&self, message: &WireMessage<'_>) {

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 /// Timeout from opening the transport to the CONNECT packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum number of packets other than battle messages that a client has not read. Beyond that, it is disconnected.
+/// Maximum number of packets other than `battleEvent`s that a client has not read. Beyond that, it is disconnected.
 pub const UNSENT_PACKETS_MAX: usize = 1_024;
 /// The same limit for all packets. It has room for three calls of scripted rules with the most messages.
 pub const UNSENT_MESSAGES_MAX: usize = 32_768;

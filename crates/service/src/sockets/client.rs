@@ -27,6 +27,8 @@ pub struct Client {
     pub secret: Option<SecretId>,
     /// Whether the client asked for the extended protocol.
     pub is_extended: bool,
+    /// Whether it also asked for one event per step of a scripted battle.
+    pub takes_steps: bool,
     /// The largest number of seats that the client can show, or 0 if it knows only battles of two.
     pub seats_shown: usize,
     /// Set if the client asked for the messages that it misses.

@@ -175,6 +175,10 @@ impl BattleForms for ScriptedBattle {
         found.inspect_err(|error| self.log_form_error(error)).ok()?
     }
 
+    fn offered_bytes(&self, seat: Seat) -> usize {
+        self.offers[seat].iter().map(|offer| offer.len() + ",".len()).sum()
+    }
+
     fn optional(&self, seat: Seat) -> Option<Vec<Json>> {
         let may_choose = self.pending().next().is_some() && self.is_within_limit(seat, true);
         let offers = self.offers_of(seat, true).filter(|_| may_choose);

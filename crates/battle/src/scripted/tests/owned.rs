@@ -8,6 +8,7 @@ use crate::engine::{CallContext, Selection};
 use crate::replica::Choice;
 
 mod checkpoints;
+mod delivery;
 mod limits;
 mod prompts;
 

@@ -23,6 +23,12 @@ pub(super) fn add_schemas(schemas: &mut Value) {
         *property = or_value(&builtin);
         property["description"] = builtin["description"].clone();
     }
+    let step = &mut schemas["BattleStep"]["properties"];
+    step["messages"]["items"] =
+        json!({"anyOf": [named("BattleMessage"), named("ScriptedMessage")]});
+    for key in ["choices", "optional"] {
+        step[key]["items"] = json!({"description": "A `ScriptedForm` or a `ScriptedValue`."});
+    }
     schemas["ScriptedValue"] = json!({
         "description": "Any JSON value that scripted rules define: a team, a choice, a view or a message's data.",
     });

@@ -185,6 +185,11 @@ pub(super) fn for_push(push: Push) -> EventText {
              player of a correspondence battle gets it, with the messages since their last choice. Skip those whose \
              `sequenceId` you have seen.",
         ),
+        Push::BattleStep => (
+            "A step of a scripted battle: its messages, this player's choices and the clocks.",
+            "Only for a player whose handshake has `extended` and `steps`. It replaces the step's `battleEvent`s and \
+             `timerSnapshot`, and precedes the ack of the choice that caused it.",
+        ),
         Push::RematchOffers => (
             "The rematches that other players offer.",
             "Only in the extended protocol: whenever they change, and on connecting if there are any.",
