@@ -8,6 +8,7 @@
 
 import { BattleError } from './error.js'
 import { STORE_TOKENS } from './guests.js'
+import { StepReader } from './steps.js'
 import { deferred, ignore, pause, randomId } from './util.js'
 
 /**
@@ -265,8 +266,12 @@ export class Connection {
     const release = () => {
       for (const [name, args] of held.splice(0)) if (socket === this.socket) handle(name, args)
     }
+    const steps = new StepReader()
     socket.onAny((name, ...args) => {
-      if (held.push([name, args]) > 1) return
+      const isWaiting = held.length > 0
+      if (name === 'battleStep') held.push(...steps.eventsOf(args[0]))
+      held.push([name, args])
+      if (isWaiting) return
       // In Node, an event that arrives together with an ack is dispatched before the code that awaits the ack.
       if (this.#owner.isEarly(name)) setTimeout(release)
       else release()

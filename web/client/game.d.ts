@@ -1,7 +1,7 @@
 // Types that the client derives from a game's rules: new BattleClient<typeof rules>({ url, playerId })
 
 import type {
-  BattleMessage, BattleReconnect, BattleView, ClientEvents, Place, PlayerSchema, PlayerSelection, ServerEvents, StateDelta,
+  BattleMessage, BattleReconnect, BattleStep, BattleView, ClientEvents, Place, PlayerSchema, PlayerSelection, ServerEvents, StateDelta,
 } from './protocol.js'
 
 /** Marker type for the built-in rules, whose types are in `protocol.d.ts`. */
@@ -157,7 +157,14 @@ export type MessageOf<Rules, Messages> = Rules extends BuiltIn
   : Told<ServerMessages> | Told<Messages> | (number extends SeatOf<Rules> ? Told<TableMessages> : never)
 
 /** Events that the server emits, by name. */
-export type ServerEventsOf<Rules, Messages> = Omit<ServerEvents, 'battleEvent' | 'battleReconnect' | 'connect_error'> & {
+export type ServerEventsOf<Rules, Messages> = Omit<ServerEvents, 'battleEvent' | 'battleReconnect' | 'battleStep' | 'connect_error'> & {
+  battleStep: (
+    step: Omit<BattleStep, 'messages' | 'choices' | 'optional'> & {
+      messages: Array<MessageOf<Rules, Messages>>
+      choices?: Array<OfferOf<Rules>>
+      optional?: Array<OptionalOfferOf<Rules>>
+    },
+  ) => void
   battleEvent: (message: MessageOf<Rules, Messages>) => void
   battleReconnect: (argument: Omit<BattleReconnect, 'fullBattleState'> & { fullBattleState: ViewOf<Rules> }) => void
 }

@@ -1,5 +1,6 @@
 // biome-ignore-all lint: made by tsc of prompts.js
 import type { Message } from './api.js';
+import type { BattleStep } from './protocol.js';
 import type { Prompt, State } from './state.js';
 /** Begins a new decision, which outdates the requests of the one before. @param {State} state @param {Partial<Prompt>} [fields] */
 export declare const nextDecision: (state: State, fields?: Partial<Prompt>) => State;
@@ -9,6 +10,11 @@ export declare const awaitsOffer: ({ prompt }: State, decision: number) => boole
 export declare const wasOffered: ({ prompt }: State, text: string) => boolean;
 /** Fetches the choices again if this message may have changed them. @param {State} state @param {Message} message */
 export declare function promptAfter(state: State, { type, data }: Message): State;
+/** The transitions for the server's events about the player's choices. */
+export declare const promptEvents: {
+    /** It follows the step's messages. Its choices answer their fetch, if the client has applied them. @param {State} state @param {BattleStep} step */
+    battleStep(state: State, { messages, choices, prompt, optional }: BattleStep): State;
+};
 export declare const promptTransitions: {
     /** The messages that were buffered during a sync have been applied. @param {State} state */
     caughtUp(state: State): State;

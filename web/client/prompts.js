@@ -1,6 +1,7 @@
 // The transitions of the player's prompt: which choices are offered, and which of them has been answered.
 
 /** @import { Message } from './api.js' */
+/** @import { BattleStep } from './protocol.js' */
 /** @import { Prompt, State } from './state.js' */
 
 import { isFighting, resync, update } from './state.js'
@@ -31,6 +32,16 @@ export function promptAfter(state, { type, data }) {
   const kept = isAsked || type !== 'TURN_ACTION' ? offer : undefined
   const fetches = isAsked || kept || optional !== null || state.battle.isSurrendering
   return nextDecision(state, { offer: kept, ...(fetches && { fetch: {} }) })
+}
+
+/** The transitions for the server's events about the player's choices. */
+export const promptEvents = {
+  /** It follows the step's messages. Its choices answer their fetch, if the client has applied them. @param {State} state @param {BattleStep} step */
+  battleStep(state, { messages, choices, prompt, optional }) {
+    const isApplied = !state.sync && messages.at(-1)?.sequenceId === state.battle.sequence
+    if (!choices || !isApplied) return state
+    return update(state, 'prompt', { delivered: { fetch: state.prompt.fetch, listing: { data: choices, prompt, optional } } })
+  },
 }
 
 export const promptTransitions = {

@@ -7,14 +7,14 @@
 
 import { battleEvents, battleTransitions, endOf, identify } from './battles.js'
 import { inEpoch } from './messages.js'
-import { nextDecision, promptTransitions } from './prompts.js'
+import { nextDecision, promptEvents, promptTransitions } from './prompts.js'
 import { activeBattle, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
 import { NONE } from './status.js'
 
 /** @typedef {typeof transitions} Transitions */
 /** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data, ...any] ? Data : unknown) }[keyof Transitions]} Event */
 
-const BATTLE_EVENTS = ['battleDetails', 'battleEvent', 'battleReconnect', 'missedMessages', 'roomClosed', 'timerSnapshot']
+const BATTLE_EVENTS = ['battleDetails', 'battleEvent', 'battleReconnect', 'battleStep', 'missedMessages', 'roomClosed', 'timerSnapshot']
 /** @type {Search} */
 const LEAVING = { phase: 'leaving' }
 
@@ -39,6 +39,7 @@ function roomChanged(state, { room, why }) {
 /** @type {Record<string, (state: State, argument: any, now: number) => State>} */
 const serverEvents = {
   ...battleEvents,
+  ...promptEvents,
 
   /** @param {State} state @param {{ isQueued: boolean, ruleSetId?: string, rematchOf?: string, epoch?: string, isTakenOver: boolean }} session */
   sessionOpened(state, { isQueued, ruleSetId, rematchOf, epoch, isTakenOver }) {

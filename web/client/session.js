@@ -5,7 +5,7 @@
 /** @import { RequestOptions } from './connection.js' */
 /** @import { Login } from './guests.js' */
 /** @import { Event } from './reducer.js' */
-/** @import { State, Sync } from './state.js' */
+/** @import { Listing, State, Sync } from './state.js' */
 
 import { bufferedEnd, isRunning, missedResult } from './battles.js'
 import { Connection } from './connection.js'
@@ -55,6 +55,8 @@ export class Session {
   #endTimer
   /** Resolves when the last choice has been answered. @type {Promise<unknown> | undefined} */
   #choosing
+  /** The server's number for the prompt of that choice. @type {number | undefined} */
+  #answeredPrompt
 
   /**
    * @param {typeof Io} io
@@ -71,6 +73,7 @@ export class Session {
         sessionId: client.sessionId,
         lang: language,
         extended: true,
+        steps: true,
         seats: SEATS_MAX,
         resume: cursorOf(this.state),
         takeOver: takeOver && !this.state.hasSession,
@@ -154,6 +157,7 @@ export class Session {
     const wanted = () => this.state.prompt.decision === decision || isNumbered()
     const choosing = this.submit(choice, { wanted, prompt: offer?.serverPrompt })
     this.#choosing = choosing.catch(ignore)
+    this.#answeredPrompt = offer?.serverPrompt
     this.dispatch({ type: 'choosing' })
     let refusal
     try {
@@ -304,16 +308,28 @@ export class Session {
   /** Fetches the choices of the current decision. After a sync, the player may already have chosen. */
   async #fetchChoices() {
     if (this.state.battle.isSurrendering) return await this.surrender()
-    const { decision } = this.state.prompt
+    const { decision, fetch } = this.state.prompt
     const wanted = () => awaitsOffer(this.state, decision)
     // Until then, the server may still list the choices from before it.
     await this.#choosing
-    const answer = await this.connection.request('getAvailableSelection', undefined, { wanted })
+    /** @type {Listing} */
+    const answer = (await this.#delivered(fetch)) ?? (await this.connection.request('getAvailableSelection', undefined, { wanted }))
     if (!wanted()) return
     /** Absent if the player is not prompted. @type {number | undefined} */
     const serverPrompt = answer.prompt ?? undefined
     const entries = serverPrompt === undefined ? [] : answer.data
     const isSamePrompt = serverPrompt === this.state.prompt.offer?.serverPrompt
     this.dispatch({ type: 'offered', decision, entries, optional: answer.optional, serverPrompt, isSamePrompt })
+  }
+
+  /** Returns the choices that a step has brought for this fetch, if it needs no request. @param {object | undefined} fetch */
+  async #delivered(fetch) {
+    const { delivered } = this.state.prompt
+    if (!delivered || delivered.fetch !== fetch) return undefined
+    // Another player's step may be from before this player's choice, whose own step need not have a prompt.
+    if (delivered.listing.prompt !== undefined && delivered.listing.prompt === this.#answeredPrompt) return undefined
+    // Code that awaits `choose` or a message runs first, and may only then listen for the next prompt.
+    await pause(0)
+    return delivered.listing
   }
 }

@@ -84,10 +84,18 @@ import { NONE } from './status.js'
  * @property {number} decision Incremented whenever the player's choices may have changed.
  * @property {number} [settled] The last decision for which choices were offered or a choice was sent.
  * @property {object} [fetch] Replacing it fetches the choices.
+ * @property {{ fetch?: object, listing: Listing }} [delivered] The choices of the last step, and the fetch that they answer.
  * @property {Offer} [offer]
  * @property {unknown[] | null} [optional] Absent until it is fetched, and null if the rules have no optional choices.
  * @property {number} count The number of prompts so far.
  * @property {string[][]} history The choices of this battle's last offers, as JSON.
+ */
+
+/**
+ * @typedef {object} Listing The player's choices, as the server lists them.
+ * @property {any[]} data
+ * @property {number | null} [prompt] A number if the player has to choose.
+ * @property {unknown[]} [optional]
  */
 
 /**

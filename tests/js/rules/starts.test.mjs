@@ -103,7 +103,10 @@ test("a built-in rule set has the seats and options of the pack's default, and r
 test('hidden turns look the same for every seat, and the end has the sides', async () => {
   const [watcher, ...clients] = await connect(undefined, 4)
   const frames = []
-  for (const client of [watcher, clients[2]]) client.network.socket.onAny((name, data) => frames.push({ name, ...data }))
+  for (const client of [watcher, clients[2]]) {
+    client.network.socket.onAny((name, data) => frames.push({ name, ...data }))
+    client.on('timerSnapshot', data => frames.push(data))
+  }
   await WAYS.invitation(clients)
   await watcher.watch(await runningId(clients[0]))
   await sees(clients[0], it => it.clocks[0]?.running && it.correspondence.battles[0]?.isYourTurn)
