@@ -49,7 +49,7 @@ export function rivalBattle(port, number) {
 async function ourPlayer(battle, url) {
   const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"token":true}' }
   const { playerId, auth } = (await (await fetch(`${url}/api/v1/auth/create-guest`, request)).json()).data
-  const query = new URLSearchParams({ EIO: '4', transport: 'websocket', extended: 'true', playerId, sessionId: playerId })
+  const query = new URLSearchParams({ EIO: '4', transport: 'websocket', extended: 'true', steps: 'true', playerId, sessionId: playerId })
   const socket = connect(`${url.replace('http', 'ws')}/socket.io/?${query}`)
   battle.sockets.push(socket)
   const [connected, matched, acks] = [Promise.withResolvers(), Promise.withResolvers(), new Map()]
@@ -69,6 +69,7 @@ async function ourPlayer(battle, url) {
     ping: () => socket.send('42["pong"]'),
     matchSuccess: matched.resolve,
     battleEvent: message => isOwnTurn(message) && fetchChoices(),
+    battleStep: ({ messages, choices, prompt }) => messages.some(isOwnTurn) && (choices ? offer(choices, prompt) : fetchChoices()),
   }
   socket.on('message', data => {
     const text = String(data)

@@ -1,5 +1,7 @@
 //! Checkpoints of long battles, in both replication modes.
 
+use std::path::Path;
+
 use serverv2_machine::Checkpoint;
 
 use super::*;
@@ -76,4 +78,25 @@ fn battle_that_began_before_an_upgrade_keeps_its_format() {
     let mut pair = correspondence("state", LENIENT_LEVEL);
     (0..20).for_each(|_| pair.play(pair.word("one")));
     assert_eq!(pair.owner.replica.checkpoint_if_due(), None);
+}
+
+/// `UPDATE_GOLDENFILES=1` writes a missing file, and changes none.
+#[test]
+fn stored_checkpoints_stay_readable() {
+    for (format, mode, level) in [
+        (1, "choices", LENIENT_LEVEL),
+        (2, "choices", DEFAULTS_LEVEL),
+        (2, "state", DEFAULTS_LEVEL),
+    ] {
+        let mut pair = correspondence(mode, level);
+        let name = format!("src/scripted/tests/owned/checkpoint-{format}-{mode}.bin");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);
+        if !path.exists() && std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+            std::fs::write(&path, checkpoint_after(&mut pair, 20).bytes).unwrap();
+        }
+        let bytes = std::fs::read(path).unwrap();
+        assert_eq!(bytes[0], format);
+        let replica = resume(&pair, &Checkpoint { after: 23, bytes });
+        assert_eq!(sum(&replica), 20);
+    }
 }
