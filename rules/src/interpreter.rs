@@ -2,7 +2,7 @@
 //! Each call supplies the time and the RNG seed.
 
 use std::cell::{Cell, RefCell};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use rquickjs::context::EvalOptions;
@@ -12,7 +12,10 @@ use rquickjs::{
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
+use self::json::JsonWriter;
 use crate::rng::chacha_block;
+
+mod json;
 
 const GLOBALS: &str = include_str!("js/globals.js");
 const ENVIRONMENT: &str = include_str!("js/environment.js");
@@ -100,12 +103,15 @@ pub(crate) fn read_clock(clock: ClockId) -> Duration {
 /// The promise rejections that have not been handled so far.
 type UnhandledRejections = Rc<RefCell<Vec<Exception>>>;
 
+type SharedWriter<'js> = Rc<RefCell<JsonWriter<'js>>>;
+
 /// A loaded bundle.
 pub(crate) struct LoadedBundle<'js> {
     ctx: Ctx<'js>,
     enter: Function<'js>,
     leave: Function<'js>,
     forget: Function<'js>,
+    writer: SharedWriter<'js>,
     budget: Rc<CpuBudget>,
     unhandled: UnhandledRejections,
 }
@@ -147,9 +153,12 @@ pub(crate) fn with_bundle<T>(
             }
             exception
         });
-        work(loaded.map(|(host, about)| {
+        work(loaded.map(|(host, writer, about)| {
             let [enter, leave, forget] = host;
-            (LoadedBundle { ctx: ctx.clone(), enter, leave, forget, budget, unhandled }, about)
+            (
+                LoadedBundle { ctx: ctx.clone(), enter, leave, forget, writer, budget, unhandled },
+                about,
+            )
         }))
     }))
 }
@@ -158,7 +167,8 @@ fn load<'js>(
     ctx: &Ctx<'js>,
     file: &str,
     source: &str,
-) -> rquickjs::Result<([Function<'js>; 3], String)> {
+) -> rquickjs::Result<([Function<'js>; 3], SharedWriter<'js>, String)> {
+    let writer = Rc::new(RefCell::new(JsonWriter::new(ctx)?));
     let () = eval(ctx, "globals.js", GLOBALS)?;
     let environment: Object<'_> = eval(ctx, "environment.js", ENVIRONMENT)?;
     let block = |key: String, nonce, counter| Vec::from(chacha_block(&key, nonce, counter));
@@ -173,6 +183,7 @@ fn load<'js>(
         contract,
         forms,
         spectators,
+        native_json(ctx, &Rc::downgrade(&writer))?,
     ))?;
     let () = eval(ctx, "common.js", COMMONJS_PRELUDE)?;
     let exported = match eval::<Value<'_>>(ctx, file, source) {
@@ -192,7 +203,30 @@ fn load<'js>(
     while ctx.drain_jobs().is_err() {}
     let load: Function<'_> = host.get("load")?;
     let about = load.call((exported,))?;
-    Ok(([host.get("enter")?, host.get("leave")?, host.get("forget")?], about))
+    Ok(([host.get("enter")?, host.get("leave")?, host.get("forget")?], writer, about))
+}
+
+/// Returns the writer's functions for the host. They do not own it, because the garbage collector cannot see its values.
+fn native_json<'js>(
+    ctx: &Ctx<'js>,
+    writer: &Weak<RefCell<JsonWriter<'js>>>,
+) -> rquickjs::Result<Object<'js>> {
+    /// A getter of the rules may ask for a view in the middle of a walk, and then gets nothing.
+    fn with<'js, T>(
+        writer: &Weak<RefCell<JsonWriter<'js>>>,
+        work: impl FnOnce(&mut JsonWriter<'js>) -> rquickjs::Result<Option<T>>,
+    ) -> rquickjs::Result<Option<T>> {
+        let Some(writer) = writer.upgrade() else { return Ok(None) };
+        writer.try_borrow_mut().map_or(Ok(None), |mut it| work(&mut it))
+    }
+    let (native, for_write, for_copy) = (Object::new(ctx.clone())?, writer.clone(), writer.clone());
+    let write = move |value: Value<'js>| with(&for_write, |it| it.write(&value));
+    let copy = move |state: Value<'js>, battle: u64| {
+        with(&for_copy, |it| Ok(it.copy(battle, state)?.map(|(text, copy)| vec![text, copy])))
+    };
+    native.set("write", Function::new(ctx.clone(), write)?)?;
+    native.set("copy", Function::new(ctx.clone(), copy)?)?;
+    Ok(native)
 }
 
 /// Defines the globals that CommonJS bundles expect. It is a separate script, so that positions in the bundle are
@@ -257,6 +291,7 @@ impl LoadedBundle<'_> {
     /// Frees a battle's state.
     pub(crate) fn forget(&self, battle: u64) {
         self.budget.start(FREE_TIME_LIMIT);
+        self.writer.borrow_mut().forget(battle);
         // Ignore errors: this runs no code of the rules, and a leaked state does not affect other battles.
         let _ = self.forget.call::<_, ()>((battle,)).catch(&self.ctx);
     }

@@ -2,11 +2,11 @@
 // biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
 // Plays battles by a studio's rules. The server's interpreter and Node load this same file, so a battle comes out the
 // same in both. Evaluates to a function that takes the values of environment.js, contract.js, forms.js and
-// spectators.js, and returns the host.
+// spectators.js, and returns the host. The interpreter also passes the functions of `interpreter/json.rs`.
 //
 // Any function of the rules may return a promise, so a call runs in steps: the driver calls `enter`, then alternates
 // between running all promise jobs and calling `leave`, until `leave` returns the answer.
-(/** @type {any} */ environment, /** @type {any} */ contract, /** @type {any} */ forms, /** @type {any} */ spectators) => {
+(/** @type {any} */ environment, /** @type {any} */ contract, /** @type {any} */ forms, /** @type {any} */ spectators, /** @type {any} */ native) => {
   'use strict';
   const { Array, Error, Map, Promise, String } = globalThis;
   const { parse, stringify } = JSON;
@@ -114,8 +114,17 @@
   /** Only author tools pay for the search for lossy values. @param {unknown} value @param {string} what */
   const json = (value, what, strictness = 'sent') => contract.json(value, what, call.request.lazy ? null : strictness);
 
+  /** Returns nothing unless the value is plain data. `json` then handles it, and words any error. @param {'write' | 'copy'} name @param {unknown} value */
+  function natively(name, value) {
+    try {
+      return native?.[name](value, call.request.battle);
+    } catch {
+      return undefined;
+    }
+  }
+
   /** @param {unknown} view @param {Viewer} viewer */
-  const viewJson = (view, viewer) => json(view, loaded.viewName ? `the result of view() for ${viewer}` : 'the state');
+  const viewJson = (view, viewer) => natively('write', view) ?? json(view, loaded.viewName ? `the result of view() for ${viewer}` : 'the state');
 
   /** In a cluster, one viewer's failure must not fail the call: the server asks for that view again. @param {unknown} error */
   function viewerFailed(error) {
@@ -607,25 +616,26 @@
     yield* act(request);
     const { hasEnded, text } = yield* outcome(stateOf(request.battle));
     const reply = wellFormed(`{"messages":[${call.messages.map(messageJson).join()}],${text},"log":[]}`);
-    const state = yield* stateJson(request.battle, hasEnded);
+    const copied = loaded.about.saves ? undefined : natively('copy', stateOf(request.battle));
+    const state = copied?.[0] ?? (yield* stateJson(request.battle, hasEnded));
     if (call.unsound !== null) return wellFormed(`{"lost":${stringify(call.unsound)},${outputJson()}}`);
     const output = wellFormed(outputJson());
-    const restored = request.viewers?.length > 0 ? yield* restoreAndLook(request, state) : null;
+    const restored = request.viewers?.length > 0 ? yield* restoreAndLook(request, copied?.[1] ?? parse(state)) : null;
     return `{"result":{"reply":${reply},"state":${state}},"restored":${restored},${output}}`;
   }
 
   /**
    * Does after a tentative step what the requests `restore` and `look` would do, but omits a view that fails.
    * @param {any} request
-   * @param {string} state
+   * @param {unknown} saved The state as its JSON has it.
    * @returns {Steps} The answer to `look`.
    */
-  function* restoreAndLook({ battle, seats, seed, now, viewers }, state) {
+  function* restoreAndLook({ battle, seats, seed, now, viewers }, saved) {
     call.request = { op: 'restore', battle, seats, views: viewers, lazy: true };
     // Promise jobs that `save` and `load` leave behind finish first, as they do between two calls.
     if (loaded.about.saves) yield;
     environment.reset(seed, now);
-    yield* restore(battle, parse(state));
+    yield* restore(battle, saved);
     if (loaded.about.saves) yield;
     environment.reset(seed, now);
     return wellFormed(`{${yield* views(stateOf(battle))},${outputJson()}}`);
