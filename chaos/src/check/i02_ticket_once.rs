@@ -145,6 +145,9 @@ fn history(session: &SessionHistory<'_>) -> Vec<Operation<QueueModel>> {
             }
         }
     }
+    let from = session.ops.first().map_or(0, |op| op.invoked);
+    // The room whose end the client has yet to hear of.
+    let mut open = None;
     for event in &session.events {
         let at = i64::try_from(event.at).unwrap_or(i64::MAX);
         match &event.event {
@@ -153,18 +156,22 @@ fn history(session: &SessionHistory<'_>) -> Vec<Operation<QueueModel>> {
                     continue;
                 }
                 // The match happened at some time since the session's first operation.
-                let from = session.ops.first().map_or(0, |op| op.invoked);
                 history.push(between(0, from, at, SessionOp::Matched(rooms.len())));
+                open = Some(rooms.len());
                 rooms.push(room);
             }
             ServerEvent::RoomClosed { room } => {
                 if let Some(room) = rooms.iter().position(|known| known == room) {
-                    let from = session.ops.first().map_or(0, |op| op.invoked);
                     history.push(between(0, from, at, SessionOp::Closed(room)));
+                    open.take_if(|open| *open == room);
                 }
             }
             ServerEvent::Disconnected { .. } => {
                 history.push(between(0, event.at, i64::MAX, SessionOp::Disconnected));
+                // A client that is away misses `roomClosed`.
+                if let Some(room) = open.take() {
+                    history.push(between(0, from, i64::MAX, SessionOp::Closed(room)));
+                }
             }
             _ => {}
         }
@@ -207,6 +214,18 @@ mod tests {
             1,
             "the session never joined the queue"
         );
+    }
+
+    #[test]
+    fn room_may_close_while_its_player_is_away() {
+        let away = json!({"ev": "heard", "t": 40, "actor": 1, "node": 0, "player": "p",
+                          "session": "s", "socket": "x", "what": "disconnected",
+                          "dismissed": false, "why": "cut"});
+        let (first, second) = ([matched(30, "r"), away], [matched(70, "s")]);
+        let (join, again) = (op(1, "join", 10, 20), op(2, "join", 50, 60));
+        assert_eq!(count_violations(&[&join, &first, &again, &second]), 0);
+        assert_eq!(count_violations(&[&join, &first[..1], &again, &second]), 1, "never away");
+        assert_eq!(count_violations(&[&join, &first, &second]), 1, "one ticket");
     }
 
     #[test]
