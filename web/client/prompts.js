@@ -38,7 +38,7 @@ export function promptAfter(state, { type, data }) {
 export const promptEvents = {
   /** It follows the step's messages. Its choices answer their fetch, if the client has applied them. @param {State} state @param {BattleStep} step */
   battleStep(state, { messages, choices, prompt, optional }) {
-    const isApplied = !state.sync && messages.at(-1)?.sequenceId === state.battle.sequence
+    const isApplied = !state.sync && messages[messages.length - 1]?.sequenceId === state.battle.sequence
     if (!choices || !isApplied) return state
     return update(state, 'prompt', { delivered: { fetch: state.prompt.fetch, listing: { data: choices, prompt, optional } } })
   },

@@ -71,7 +71,7 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "most_messages_per_call_reach_a_reader_and_overflow_a_non_reader",
     ),
     (
-        "Packets queued for one client, without battle messages",
+        "Packets queued for one client, without `battleEvent`s",
         "polling_player_who_never_polls_is_disconnected_and_loses",
     ),
     (
@@ -179,5 +179,13 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     (
         "Connections to the console's own port",
         "connection_above_limit_is_refused_until_another_closes",
+    ),
+    (
+        "Messages in one `battleStep`",
+        "long_step_is_split_and_its_last_part_has_the_choices_and_clocks",
+    ),
+    (
+        "Choices in a `battleStep`, with the optional ones",
+        "choices_above_the_limit_are_left_out_for_their_seat",
     ),
 ];
