@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn room_may_close_while_its_player_is_away() {
         let away = json!({"ev": "heard", "t": 40, "actor": 1, "node": 0, "player": "p",
-                          "session": "s", "socket": "x", "what": "disconnected",
+                          "session": "s", "socket": "x", "what": "gone",
                           "dismissed": false, "why": "cut"});
         let (first, second) = ([matched(30, "r"), away], [matched(70, "s")]);
         let (join, again) = (op(1, "join", 10, 20), op(2, "join", 50, 60));
