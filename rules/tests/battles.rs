@@ -240,14 +240,16 @@ fn load_error_has_source_position() {
         (
             "function up(n) {\n  while (n) n += 1;\n}\nup(1);",
             "Loading the rules took more than 50 ms",
-            engine::either("up (rules.js:2:10)", ""),
+            // The column is wherever in the loop the interpreter looks at the time.
+            engine::either("up (rules.js:2:", ""),
         ),
     ] {
         let error = Pool::new(Launch::Thread, bundle(source), limits).err();
         let Some(RulesError::Thrown { message, stack, .. }) = error else { panic!("{error:?}") };
         assert_eq!(message, expected);
         let frames = bundle(source).trace().frames(&stack);
-        assert_eq!(frames.first().map(ToString::to_string).unwrap_or_default(), location);
+        let first = frames.first().map(ToString::to_string).unwrap_or_default();
+        assert!(first.starts_with(location) && first.is_empty() == location.is_empty(), "{first}");
     }
 }
 
