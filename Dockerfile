@@ -21,6 +21,7 @@ COPY raft/sim/raft/Cargo.toml raft/sim/raft/
 COPY storage/Cargo.toml storage/
 COPY rules/Cargo.toml rules/
 COPY rules/maths/Cargo.toml rules/maths/
+COPY rules/objects/Cargo.toml rules/objects/
 COPY chaos/Cargo.toml chaos/
 COPY chaos/no-criterion chaos/no-criterion/
 COPY tests/source/Cargo.toml tests/source/
@@ -33,7 +34,7 @@ COPY crates/node/Cargo.toml crates/node/
 COPY crates/service/Cargo.toml crates/service/
 COPY crates/stores/Cargo.toml crates/stores/
 COPY crates/testkit/Cargo.toml crates/testkit/
-RUN for crate in . crates/* generator machine platform raft raft/sim storage rules rules/maths chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \
+RUN for crate in . crates/* generator machine platform raft raft/sim storage rules rules/maths rules/objects chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \
  && echo 'fn main() {}' | tee src/main.rs src/build.rs > chaos/src/main.rs \
  && cargo build --locked --release --bin serverv2 \
  && rm -rf src crates generator machine platform raft storage rules chaos

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 pub use self::rounds::CallEnd;
+use crate::attachments::Bases;
 use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::history::{Expected, History};
 use crate::lazy_json::DEPTH_MAX;
@@ -84,6 +85,7 @@ pub struct BattleHandle {
     needs_fresh_runner: bool,
     /// The text of the last reply.
     last_reply: Vec<u8>,
+    bases: Bases,
     /// The call that a round has made ahead, and its time limit.
     begun: Option<(PendingCall, Duration)>,
     last_call_cpu: Duration,
@@ -115,6 +117,7 @@ impl BattleHandle {
             heap: 0,
             needs_fresh_runner: false,
             last_reply: Vec::new(),
+            bases: Bases::default(),
             begun: None,
             last_call_cpu: cpu,
         }
@@ -272,7 +275,7 @@ impl BattleHandle {
         // Appended as text, because parsing a large state would take most of the time of a replay.
         let request = self.request_for_replay(&Checkpoint::Restore, context)?;
         let members = request.strip_suffix('}').unwrap_or_default();
-        self.history.replace(format!(r#"{members},"saved":{state}}}"#).into());
+        self.history.replace([members, r#","saved":"#, state, "}"].concat().into());
         self.is_stale = true;
         Ok(())
     }
@@ -310,7 +313,8 @@ impl BattleHandle {
         self.history = History::default();
     }
 
-    /// Takes the text of the last reply, from which another node can parse the same [`RulesReply`].
+    /// Takes the text of the last reply, from which another node can parse the same [`RulesReply`], apart from its
+    /// [attached](RulesReply::attached) views.
     pub fn take_reply(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.last_reply)
     }

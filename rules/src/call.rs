@@ -7,6 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
+use crate::attachments::Attached;
 use crate::change::ViewChange;
 use crate::fingerprint::{chain, of_json, of_text};
 use crate::lazy_json::LazyJson;
@@ -127,6 +128,9 @@ pub struct RulesReply {
     /// The requested views.
     #[serde(default, deserialize_with = "views")]
     pub views: Views,
+    /// Those of them that the reply's text lacks.
+    #[serde(skip)]
+    pub attached: Views,
     /// The reason why a team or the options were rejected.
     #[serde(default)]
     pub refused: Option<String>,
@@ -149,6 +153,9 @@ pub trait Reply: DeserializeOwned {
     fn parse(text: &[u8]) -> serde_json::Result<Self> {
         serde_json::from_slice(text)
     }
+
+    /// Adds what the runner has sent beside that JSON.
+    fn attach(&mut self, _attached: Attached) {}
 }
 
 impl Reply for BundleInfo {}
@@ -161,6 +168,11 @@ impl Reply for RulesReply {
             Some((rest, views)) => Ok(Self { views, ..serde_json::from_str(&rest)? }),
             None => serde_json::from_slice(text),
         }
+    }
+
+    fn attach(&mut self, Attached { views, .. }: Attached) {
+        self.views.extend(views.clone());
+        self.attached = views;
     }
 }
 

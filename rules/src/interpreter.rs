@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use rquickjs::context::EvalOptions;
 use rquickjs::{
-    CatchResultExt, CaughtError, Context, Ctx, Function, Module, Object, Runtime, Value,
+    CatchResultExt, CaughtError, Coerced, Context, Ctx, Function, Module, Object, Runtime, Value,
 };
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
-use self::json::JsonWriter;
+use self::json::{JsonWriter, Purpose};
 use crate::rng::chacha_block;
 
 mod json;
@@ -55,6 +55,9 @@ impl Default for Limits {
         Self { memory: 512 * 1024 * 1024, stack: 16 * 1024 * 1024, load: Duration::from_secs(30) }
     }
 }
+
+/// Prefix of a reply that reports an exception.
+pub(crate) const EXCEPTION_PREFIX: &[u8] = b"{\"fault\"";
 
 /// A JavaScript exception, in the same format whether the JavaScript host or Rust caught it.
 #[derive(Debug, Serialize, Deserialize)]
@@ -211,21 +214,16 @@ fn native_json<'js>(
     ctx: &Ctx<'js>,
     writer: &Weak<RefCell<JsonWriter<'js>>>,
 ) -> rquickjs::Result<Object<'js>> {
-    /// A getter of the rules may ask for a view in the middle of a walk, and then gets nothing.
-    fn with<'js, T>(
-        writer: &Weak<RefCell<JsonWriter<'js>>>,
-        work: impl FnOnce(&mut JsonWriter<'js>) -> rquickjs::Result<Option<T>>,
-    ) -> rquickjs::Result<Option<T>> {
-        let Some(writer) = writer.upgrade() else { return Ok(None) };
-        writer.try_borrow_mut().map_or(Ok(None), |mut it| work(&mut it))
+    let native = Object::new(ctx.clone())?;
+    for (name, purpose) in
+        [("write", Purpose::Text), ("attach", Purpose::View), ("copy", Purpose::State)]
+    {
+        let writer = writer.clone();
+        let function = move |value: Value<'js>, battle: u64, Coerced(name): Coerced<String>| {
+            writer.upgrade()?.try_borrow_mut().ok()?.write(value, (battle, name), purpose)
+        };
+        native.set(name, Function::new(ctx.clone(), function)?)?;
     }
-    let (native, for_write, for_copy) = (Object::new(ctx.clone())?, writer.clone(), writer.clone());
-    let write = move |value: Value<'js>| with(&for_write, |it| it.write(&value));
-    let copy = move |state: Value<'js>, battle: u64| {
-        with(&for_copy, |it| Ok(it.copy(battle, state)?.map(|(text, copy)| vec![text, copy])))
-    };
-    native.set("write", Function::new(ctx.clone(), write)?)?;
-    native.set("copy", Function::new(ctx.clone(), copy)?)?;
     Ok(native)
 }
 
@@ -332,6 +330,13 @@ impl LoadedBundle<'_> {
     /// Makes one call. An exception is returned as a normal reply. `Err` holds the stack trace of a call that exceeded
     /// its time limit.
     pub(crate) fn call(&self, request: &str, time_limit: Duration) -> Result<String, String> {
+        let mut reply = self.answer(request, time_limit);
+        let success = reply.as_mut().ok().filter(|it| !it.as_bytes().starts_with(EXCEPTION_PREFIX));
+        self.writer.borrow_mut().finish_call(success);
+        reply
+    }
+
+    fn answer(&self, request: &str, time_limit: Duration) -> Result<String, String> {
         self.budget.start(time_limit);
         self.unhandled.borrow_mut().clear();
         let reply = self.run(request);

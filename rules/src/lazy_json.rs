@@ -16,7 +16,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use self::source::Source;
-use crate::fingerprint;
+use crate::{fingerprint, patch};
 
 mod source;
 
@@ -49,6 +49,35 @@ impl LazyJson {
     /// Returns `None` if the value is nested too deeply.
     pub(crate) fn new(raw: &RawValue) -> Option<Self> {
         Self::unless_too_deep(Source::new(raw.get().into())?)
+    }
+
+    /// Reads JSON, or a patch for one of these values. Returns `None` if it is neither, or is nested too deeply.
+    pub fn from_update<'a>(
+        update: &str,
+        bases: impl IntoIterator<Item = &'a Self>,
+    ) -> Option<Self> {
+        if !patch::is_patch(update) {
+            return Self::unless_too_deep(Source::new(update.into())?);
+        }
+        bases.into_iter().find_map(|base| {
+            if patch::is_empty(update) {
+                return patch::fits(update, base.text()?).then(|| base.clone());
+            }
+            let mut source = Source::new(patch::apply(update, base.text()?)?)?;
+            source.patch = Some(update.into());
+            Self::unless_too_deep(source)
+        })
+    }
+
+    /// Returns what [`Self::from_update`] needs besides `base`: a patch if one is at hand, or else the text.
+    pub fn to_update(&self, base: Option<&Self>) -> Option<String> {
+        let (text, (source, _)) = self.text().zip(self.0.text.as_ref())?;
+        let patch = base.and_then(Self::text).and_then(|base| match base == text {
+            true => Some(patch::empty(base)),
+            false if text.len() < source.text.len() => None,
+            false => source.patch.as_deref().filter(|it| patch::fits(it, base)).map(Into::into),
+        });
+        Some(patch.unwrap_or_else(|| text.to_owned()))
     }
 
     /// Takes the members out of the object under `key`, in one pass over the text. Returns the text without them, and those
@@ -116,6 +145,40 @@ impl LazyJson {
             b'[' => JsonParts::Array(values.map(part).collect()),
             _ => JsonParts::Scalar(serde_json::from_str(text).ok()?),
         })
+    }
+
+    /// If both values are arrays, returns each index at which they are not [identical](Self::is_identical), with both items.
+    pub fn changed_items(&self, new: &Self) -> Option<Vec<(usize, [Option<Self>; 2])>> {
+        // Equal items, which most are, are compared in their text without becoming values.
+        let Some((old, new)) = self.0.text.as_ref().zip(new.0.text.as_ref()) else {
+            let (JsonParts::Array(old), JsonParts::Array(new)) = (self.parts(), new.parts()) else {
+                return None;
+            };
+            let pairs = (0..old.len().max(new.len())).map(|at| (at, [old.get(at), new.get(at)]));
+            let changed =
+                pairs.filter(|(_, [a, b])| !a.zip(*b).is_some_and(|(a, b)| a.is_identical(b)));
+            return Some(
+                changed.map(|(at, both)| (at, both.map(Option::<&Self>::cloned))).collect(),
+            );
+        };
+        if [old, new].iter().any(|(source, range)| !source.text[range.clone()].starts_with('[')) {
+            return None;
+        }
+        let mut places = [old, new].map(|(source, range)| source.values_in(range.start).fuse());
+        let mut changed = Vec::new();
+        for at in 0.. {
+            match places.each_mut().map(Iterator::next) {
+                [None, None] => break,
+                [Some(a), Some(b)] if old.0.text[a.clone()] == new.0.text[b.clone()] => {}
+                [a, b] => {
+                    let item = |place: Option<_>, source: &Arc<Source>| {
+                        Some(Self::within(source.clone(), place?))
+                    };
+                    changed.push((at, [item(a, &old.0), item(b, &new.0)]));
+                }
+            }
+        }
+        Some(changed)
     }
 
     /// Returns a member, if this is an object that has it.

@@ -8,6 +8,7 @@
 //! Each call supplies the time and the RNG seed, which [`rng`] derives. Rules that keep nothing outside their state are
 //! therefore deterministic, which a [`fingerprint`] verifies. Other rules have each [step](ComputedStep) computed once.
 
+mod attachments;
 pub mod author;
 mod battle_handle;
 pub mod budget;
@@ -24,6 +25,7 @@ mod lazy_json;
 mod local_battle;
 mod memory;
 pub mod nodejs;
+mod patch;
 mod pool;
 mod process;
 pub mod record;
@@ -36,6 +38,7 @@ mod usage;
 mod watch;
 pub mod workbench;
 
+pub use attachments::Attached;
 pub use battle_handle::{BattleHandle, CallEnd, RulesContext};
 pub use bundle::{Bundle, BundleError, SeatCounts};
 pub use call::{

@@ -3,12 +3,22 @@
 //! A result is a *document*: three lines of JSON, with the step, the rules' reply and the state after it. It is
 //! stored as a format byte and a Zstandard frame whose prefix is the document of the step before. A result therefore takes about as
 //! many bytes as the step has changed, and still restores the exact text, including the order of keys.
+//!
+//! In format 2, the third line is a [patch](crate::patch) of the earlier state, which is left out of the prefix. Coding it
+//! takes no longer for a large state than for a small one.
 
 use std::cell::RefCell;
 
 use zstd_safe::{CCtx, CLEVEL_DEFAULT, CParameter, DCtx};
 
-const FORMAT: u8 = 1;
+use crate::patch;
+
+const WHOLE_FORMAT: u8 = 1;
+const PATCH_FORMAT: u8 = 2;
+/// Maximum size of a stored patch. Compression finds what a longer one has in common with the state.
+const PATCH_BYTES_MAX: usize = 512;
+/// A patch is stored only if the state is this many times as large.
+const PATCH_GAIN_MIN: usize = 8;
 /// The window covers two documents of the maximum size.
 const WINDOW_LOG: u32 = 24;
 /// Maximum size of a document, in bytes.
@@ -37,9 +47,24 @@ pub fn too_large() -> String {
 
 /// Returns `None` if the document or the result is too large.
 pub fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
-    if document.len() > DOCUMENT_BYTES_MAX {
-        return None;
+    (document.len() <= DOCUMENT_BYTES_MAX).then(|| compress(WHOLE_FORMAT, previous, document))?
+}
+
+/// Like [`encode`], but stores this patch in place of the state if it is short, and is one of the previous state.
+pub fn encode_with_patch(previous: &str, document: &str, patch: &str) -> Option<Vec<u8>> {
+    match split(previous).zip(split(document)) {
+        Some(((previous_head, base), (head, state)))
+            if patch.len() <= PATCH_BYTES_MAX.min(state.len() / PATCH_GAIN_MIN)
+                && document.len() <= DOCUMENT_BYTES_MAX
+                && patch::fits(patch, base) =>
+        {
+            compress(PATCH_FORMAT, previous_head, &[head, patch].concat())
+        }
+        _ => encode(previous, document),
     }
+}
+
+fn compress(format: u8, previous: &str, document: &str) -> Option<Vec<u8>> {
     let (previous, document) = (previous.as_bytes(), document.as_bytes());
     let mut frame = Vec::with_capacity(zstd_safe::compress_bound(document.len()));
     if previous.len() + document.len() <= LONG_BYTES {
@@ -57,12 +82,24 @@ pub fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
         context.ref_prefix(previous).ok()?;
         context.compress2(&mut frame, document).ok()?;
     }
-    (frame.len() < RESULT_BYTES_MAX).then(|| [&[FORMAT], &frame[..]].concat())
+    (frame.len() < RESULT_BYTES_MAX).then(|| [&[format], &frame[..]].concat())
 }
 
 /// Returns `None` unless [`encode`] has produced these bytes.
 pub fn decode(previous: &str, result: &[u8]) -> Option<String> {
-    let frame = result.strip_prefix(&[FORMAT])?;
+    match result.split_first()? {
+        (&WHOLE_FORMAT, frame) => decompress(previous, frame),
+        (&PATCH_FORMAT, frame) => {
+            let (previous_head, base) = split(previous)?;
+            let short = decompress(previous_head, frame)?;
+            let (head, patch) = split(&short)?;
+            Some([head, &patch::apply(patch, base)?].concat())
+        }
+        _ => None,
+    }
+}
+
+fn decompress(previous: &str, frame: &[u8]) -> Option<String> {
     let size = usize::try_from(zstd_safe::get_frame_content_size(frame).ok()??).ok()?;
     let mut document = (size <= DOCUMENT_BYTES_MAX).then(|| Vec::with_capacity(size))?;
     DECOMPRESSOR
@@ -73,7 +110,13 @@ pub fn decode(previous: &str, result: &[u8]) -> Option<String> {
 
 /// Returns the state in a document.
 pub fn state_of(document: &str) -> Option<&str> {
-    document.splitn(3, '\n').nth(2)
+    split(document).map(|(_, state)| state)
+}
+
+/// Returns a document's first two lines, and its third.
+fn split(document: &str) -> Option<(&str, &str)> {
+    let (end, _) = document.match_indices('\n').nth(1)?;
+    Some(document.split_at(end + 1))
 }
 
 #[cfg(test)]
@@ -93,6 +136,39 @@ mod tests {
             assert_eq!(decode(&before, &result[..result.len() - 1]), None);
         }
         assert_eq!(encode("", &" ".repeat(DOCUMENT_BYTES_MAX + 1)), None);
+    }
+
+    /// Returns two documents, and the patch between their states.
+    fn patched() -> [String; 3] {
+        let states = [1, 2].map(|it| format!("[{it},{:?}]", "cell".repeat(99)));
+        let mut patch = patch::PatchBuilder::new(&states[0]);
+        patch.replace(1..2, "2");
+        let patch = patch.finish();
+        let [before, after] = states.map(|it| format!("{{\"draw\":{}}}\n{{}}\n{it}", &it[1..2]));
+        [before, after, patch]
+    }
+
+    #[test]
+    fn patch_is_stored_only_for_the_previous_state() {
+        let [before, after, patch] = patched();
+        let other = before.replace("[1", "[0");
+        for (previous, format) in
+            [(&*before, PATCH_FORMAT), (&other, WHOLE_FORMAT), ("", WHOLE_FORMAT)]
+        {
+            let result = encode_with_patch(previous, &after, &patch).unwrap();
+            assert_eq!((result[0], decode(previous, &result)), (format, Some(after.clone())));
+        }
+        assert_eq!(decode(&other, &encode_with_patch(&before, &after, &patch).unwrap()), None);
+    }
+
+    #[test]
+    fn stored_patches_stay_readable() {
+        let [before, after, _] = patched();
+        let stored = [
+            2, 40, 181, 47, 253, 32, 30, 205, 0, 0, 136, 50, 126, 100, 53, 56, 52, 49, 97, 53, 102,
+            49, 44, 49, 44, 49, 58, 50, 2, 0, 64, 72, 16, 19, 8,
+        ];
+        assert_eq!(decode(&before, &stored), Some(after));
     }
 
     #[test]

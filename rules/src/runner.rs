@@ -29,7 +29,7 @@ use serverv2_platform::process::{Memory, OrphanGuard, disable_core_dump};
 pub use self::serve::serve;
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, Reply, RulesError, TimedOutCall};
-use crate::interpreter::{self, Exception, Limits};
+use crate::interpreter::{self, EXCEPTION_PREFIX, Exception, Limits};
 use crate::nodejs::{self, Nodejs};
 use crate::process::{Inbox, Pipe, Process};
 use crate::watch::{Excess, Lease, Watch};
@@ -40,8 +40,6 @@ const HUNG_EXIT_CODE: u8 = 75;
 /// Maximum size of the replies that [`Runner::fetch`] buffers, in bytes.
 const FETCHED_BYTES_MAX: usize = 1024 * 1024;
 
-/// Prefix of a reply that reports an exception.
-const EXCEPTION_PREFIX: &[u8] = b"{\"fault\"";
 const OUT_OF_MEMORY: &str = "InternalError: out of memory";
 
 /// How runners with the built-in interpreter are started.

@@ -1,9 +1,12 @@
 //! Computes a step of rules that set `replicate: 'state'`. The battle stays as it was until the new state is passed to
 //! [`BattleHandle::set_state`].
 
-use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
+use crate::attachments::Attached;
 use crate::battle_handle::{BattleHandle, RulesContext};
 use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::form::Forms;
@@ -42,15 +45,32 @@ pub struct ComputedStep {
     pub warnings: Vec<String>,
 }
 
-impl Reply for ComputedStep {}
+impl Reply for ComputedStep {
+    fn attach(&mut self, Attached { state, views }: Attached) {
+        if let Some((result, (state, patch))) = self.result.as_mut().zip(state) {
+            (result.state, result.patch) = (state, patch);
+        }
+        if let Some(restored) = &mut self.restored {
+            restored.views.extend(views);
+        }
+    }
+}
 
 /// All that other nodes need to know of a step.
 #[derive(Debug, Deserialize)]
 pub struct StepResult {
     /// A [`RulesReply`](crate::RulesReply) with the messages, the choices and the battle's result.
     pub reply: Box<RawValue>,
-    /// The state after the step.
-    pub state: Box<RawValue>,
+    /// The JSON of the state after the step.
+    #[serde(deserialize_with = "text")]
+    pub state: Arc<String>,
+    /// A patch that makes it from an earlier state, usually the one before.
+    #[serde(skip)]
+    pub patch: Option<String>,
+}
+
+fn text<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<String>, D::Error> {
+    <&RawValue>::deserialize(from).map(|it| it.get().to_owned().into())
 }
 
 impl BattleHandle {

@@ -88,6 +88,11 @@ impl BattleVersion {
         self.0 >= DEFAULTS_LEVEL
     }
 
+    /// Whether results and transcripts may have patches in place of the state and the views. Earlier releases cannot read those.
+    pub fn has_patches(self) -> bool {
+        self.0 >= DEFAULTS_LEVEL
+    }
+
     /// Whether a mistake in the rules, such as lost data or a broken `validate`, fails the battle and leaves it unrated.
     pub fn is_strict(self) -> bool {
         self.0 >= DEFAULTS_LEVEL

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::BattleHandle;
+use crate::attachments::Bases;
 use crate::call::{Reply, RulesError};
 use crate::pool::{NoRunner, WorkerSlot};
 use crate::runner::RunnerLoss;
@@ -169,14 +170,19 @@ impl BattleHandle {
         request: &str,
         time_limit: Duration,
     ) -> Result<Result<A, RulesError>, RunnerLoss> {
-        let reply = match self.begun.take() {
+        let mut reply = match self.begun.take() {
             Some((call, _)) => call.take().ok_or(RunnerLoss::Unattributed)??,
             None => slot.call(request, time_limit)?,
         };
         self.cpu += reply.cost.cpu;
         self.last_call_cpu = reply.cost.cpu;
         self.heap = self.heap.saturating_add_signed(reply.cost.heap_growth);
-        let parsed = reply.parse_reply();
+        // After a reply that was never read, the runner has other bases. It starts afresh once the battle has left it.
+        let attached = self.bases.detach(&mut reply.payload).ok_or(RunnerLoss::Unattributed)?;
+        let parsed = reply.parse_reply().map(|mut parsed: A| {
+            parsed.attach(attached);
+            parsed
+        });
         self.last_reply = reply.payload;
         Ok(parsed)
     }
@@ -186,7 +192,7 @@ impl BattleHandle {
     }
 
     pub(super) fn release_slot(&mut self) {
-        self.begun = None;
+        (self.begun, self.bases) = (None, Bases::default());
         if let Some(slot) = self.slot.take() {
             self.pool.release(&slot, self.battle);
         }

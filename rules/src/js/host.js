@@ -114,17 +114,11 @@
   /** Only author tools pay for the search for lossy values. @param {unknown} value @param {string} what */
   const json = (value, what, strictness = 'sent') => contract.json(value, what, call.request.lazy ? null : strictness);
 
-  /** Returns nothing unless the value is plain data. `json` then handles it, and words any error. @param {'write' | 'copy'} name @param {unknown} value */
-  function natively(name, value) {
-    try {
-      return native?.[name](value, call.request.battle);
-    } catch {
-      return undefined;
-    }
-  }
-
   /** @param {unknown} view @param {Viewer} viewer */
-  const viewJson = (view, viewer) => natively('write', view) ?? json(view, loaded.viewName ? `the result of view() for ${viewer}` : 'the state');
+  const stringifiedView = (view, viewer) => json(view, loaded.viewName ? `the result of view() for ${viewer}` : 'the state');
+
+  /** The native functions return nothing unless the value is plain data. @param {unknown} view @param {Viewer} viewer */
+  const viewJson = (view, viewer) => native?.write(view, call.request.battle, viewer) ?? stringifiedView(view, viewer);
 
   /** In a cluster, one viewer's failure must not fail the call: the server asks for that view again. @param {unknown} error */
   function viewerFailed(error) {
@@ -530,9 +524,16 @@
     const seen = [];
     /** The JSON of the views so far, by viewer. @type {Record<string, string>} */
     const known = {};
-    for (const viewer of call.request.views) {
+    const { op, battle, lazy, views: viewers } = call.request;
+    // The guard needs the views as text, and other nodes get the replies of a forfeit as they are.
+    const attaches = native && lazy && op !== 'leave' && !rules.view?.$returnsJson && !viewers.some(isGuarded);
+    for (const viewer of viewers) {
       try {
-        if (loaded.viewName === null) known[viewer] = known.all ??= viewJson(state, viewer);
+        if (attaches) {
+          const view = loaded.viewName === null ? state : yield* observe(loaded.viewName, state, viewer);
+          if (native.attach(view, battle, viewer)) continue;
+          known[viewer] = stringifiedView(view, viewer);
+        } else if (loaded.viewName === null) known[viewer] = known.all ??= viewJson(state, viewer);
         // The boardgame.io adapter has most of a view as text already.
         else if (rules.view?.$returnsJson) known[viewer] ??= yield* observe('view', state, viewer, { asJson: true });
         else known[viewer] ??= viewJson(yield* observe(loaded.viewName, state, viewer), viewer);
@@ -616,11 +617,12 @@
     yield* act(request);
     const { hasEnded, text } = yield* outcome(stateOf(request.battle));
     const reply = wellFormed(`{"messages":[${call.messages.map(messageJson).join()}],${text},"log":[]}`);
-    const copied = loaded.about.saves ? undefined : natively('copy', stateOf(request.battle));
-    const state = copied?.[0] ?? (yield* stateJson(request.battle, hasEnded));
+    // A state that is copied is attached to the answer.
+    const copy = loaded.about.saves ? undefined : native?.copy(stateOf(request.battle), request.battle, 'state');
+    const state = copy ? 'null' : yield* stateJson(request.battle, hasEnded);
     if (call.unsound !== null) return wellFormed(`{"lost":${stringify(call.unsound)},${outputJson()}}`);
     const output = wellFormed(outputJson());
-    const restored = request.viewers?.length > 0 ? yield* restoreAndLook(request, copied?.[1] ?? parse(state)) : null;
+    const restored = request.viewers?.length > 0 ? yield* restoreAndLook(request, copy ?? parse(state)) : null;
     return `{"result":{"reply":${reply},"state":${state}},"restored":${restored},${output}}`;
   }
 

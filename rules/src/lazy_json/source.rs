@@ -17,19 +17,21 @@ pub(super) struct Source {
     containers: Vec<Range<usize>>,
     /// The fingerprint of the whole text.
     pub(super) fingerprint: OnceLock<u64>,
+    /// The patch that has made the text from an earlier one.
+    pub(super) patch: Option<Box<str>>,
 }
 
 impl Source {
     /// Returns `None` if the text is not JSON.
     pub(super) fn new(text: String) -> Option<Self> {
-        Some(Self { containers: containers(&text)?, text, fingerprint: OnceLock::new() })
+        Some(Self { containers: containers(&text)?, text, ..Self::default() })
     }
 
     /// Copies the value at this place.
     pub(super) fn copy(&self, Range { start, end }: Range<usize>) -> Self {
         let inner = &self.containers[self.first_from(start)..self.first_from(end)];
         let containers = inner.iter().map(|it| it.start - start..it.end - start).collect();
-        Self { text: self.text[start..end].into(), containers, fingerprint: OnceLock::new() }
+        Self { text: self.text[start..end].into(), containers, ..Self::default() }
     }
 
     /// Returns the deepest nesting.
@@ -53,12 +55,18 @@ impl Source {
         let (bytes, mut end) = (self.text.as_bytes(), start + 1);
         let is_separator = |byte: &u8| byte.is_ascii_whitespace() || b",:".contains(byte);
         let is_scalar_end = move |byte: &u8| is_separator(byte) || b"]}".contains(byte);
+        let mut later = &self.containers[self.first_from(start + 1)..];
         iter::from_fn(move || {
             let start = end + bytes.get(end..)?.iter().position(|byte| !is_separator(byte))?;
             end = match bytes[start] {
                 b']' | b'}' => return None,
                 b'"' => string_end(bytes, start + 1),
-                b'[' | b'{' => self.containers[self.first_from(start)].end,
+                b'[' | b'{' => {
+                    // Most containers have none inside, and are followed directly by their neighbour.
+                    let is_next = later[0].start == start;
+                    let at = if is_next { 0 } else { later.partition_point(|it| it.start < start) };
+                    later.split_off(..=at)?[at].end
+                }
                 _ => start + bytes[start..].iter().position(is_scalar_end)?,
             };
             Some(start..end)

@@ -21,7 +21,7 @@ use crate::engine::{CallContext, Selection, Viewer};
 pub struct Transcript {
     /// Each call's reply as JSON, or its error. A step whose result has the reply has none.
     pub(crate) replies: Vec<Result<Blob, String>>,
-    /// The views after the input that the last reply lacks.
+    /// The views after the input that the last reply lacks. That of a step may be a patch of the viewer's last one.
     pub(crate) views: ViewTexts,
     /// Whether the spectators' view was requested.
     pub(crate) serves_spectators: bool,
@@ -169,7 +169,7 @@ pub trait OwnedBattle {
     /// Returns the key of the next input's transcript, if that input calls the rules and has not been prepared here.
     fn transcript_for(&self, input: &NumberedInput) -> Option<TranscriptKey>;
 
-    /// Uses a transcript for the next input. Returns `false` if it cannot be parsed.
+    /// Uses a transcript for the next input. Returns `false` if it cannot be parsed, or has a patch of an unknown view.
     fn follow(&mut self, transcript: &Transcript) -> bool;
 
     /// Makes the next input write a transcript, with the views of all seats and of these viewers.

@@ -47,6 +47,17 @@ fn entry<M: SerializeMap>(
 
 impl Serialize for JsonDelta<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if let Some(changed) = self.old.and_then(|old| old.changed_items(self.new)) {
+            let mut map = serializer.serialize_map(None)?;
+            map.serialize_entry("_t", "a")?;
+            for (index, [old, new]) in changed {
+                match new {
+                    Some(new) => entry(&mut map, index, old.as_ref(), &new)?,
+                    None => map.serialize_entry(&format!("_{index}"), &(old, 0, 0))?,
+                }
+            }
+            return map.end();
+        }
         let empty = JsonParts::Object(Default::default());
         match (self.old.map_or(&empty, LazyJson::parts), self.new.parts()) {
             (JsonParts::Object(old), JsonParts::Object(new)) => {
@@ -62,17 +73,6 @@ impl Serialize for JsonDelta<'_> {
                 }
                 for (key, old) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
                     map.serialize_entry(key, &(old, 0, 0))?;
-                }
-                map.end()
-            }
-            (JsonParts::Array(old), JsonParts::Array(new)) => {
-                let mut map = serializer.serialize_map(None)?;
-                map.serialize_entry("_t", "a")?;
-                for (index, new) in new.iter().enumerate() {
-                    entry(&mut map, index, old.get(index), new)?;
-                }
-                for (index, old) in old.iter().enumerate().skip(new.len()) {
-                    map.serialize_entry(&format!("_{index}"), &(old, 0, 0))?;
                 }
                 map.end()
             }

@@ -24,7 +24,7 @@ use crate::engine::owned::NodeTrouble;
 pub(super) struct Run {
     pub(super) step: OwnedStep,
     pub(super) reply: Option<(RulesReply, Blob)>,
-    /// The views that the reply lacks.
+    /// The views that the reply's text lacks.
     pub(super) views: Views,
 }
 
@@ -136,7 +136,7 @@ impl ScriptedBattle {
         if self.results.is_some() {
             let in_call = if is_retry { &[] } else { viewers };
             let (encoded, result, restored) = self.compute(command, header, forms, in_call)?;
-            self.set_state(result.state.get(), header.moment).map_err(NoResult::Failed)?;
+            self.set_state(&result.state, header.moment).map_err(NoResult::Failed)?;
             let mut views = Views::new();
             if let Some(restored) = restored {
                 self.battle_handle.get_mut().mark_restored();
@@ -170,13 +170,14 @@ impl ScriptedBattle {
                 views.extend(self.views_after_step(header.moment, &missing, remaining)?);
                 Ok(Run { step: bare_step(encoded), reply: None, views })
             }
-            FirstReply::WithFingerprint(reply, text) => {
+            FirstReply::WithFingerprint(mut reply, text) => {
                 let remaining = || {
                     let end = reply.end.as_ref().map(|_| IgnoredAny);
                     Some(Remaining { end, out: reply.out.clone() })
                 };
-                let views = self.views_after_step(header.moment, &missing, remaining)?;
+                let mut views = self.views_after_step(header.moment, &missing, remaining)?;
                 let fingerprint = self.fingerprint_of(&reply, &views);
+                views.append(&mut reply.attached);
                 let step = OwnedStep { fingerprint, ..bare_step(self.bare_result(header)) };
                 Ok(Run { step, reply: Some((*reply, text)), views })
             }

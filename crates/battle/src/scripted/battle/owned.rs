@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use serverv2_machine::{BattleVersion, Blob, Input, LeaveReason, NumberedInput, Seat};
 use serverv2_rules::record::StepTime;
 use serverv2_rules::{
-    CallEnd, PendingCall, Reply as _, Round, RulesCommand, RulesError, RulesReply,
+    CallEnd, LazyJson, PendingCall, Reply as _, Round, RulesCommand, RulesError, RulesReply,
     Viewer as RulesViewer, Views,
 };
 
@@ -45,6 +45,8 @@ pub(super) struct Ownership {
     pub(super) prepared: Option<(TranscriptKey, Given)>,
     /// The replies for the current input, if it needs no call.
     pub(super) given: Option<Given>,
+    /// Each viewer's last view in a transcript. The next one may be a patch of it.
+    pub(super) shared_views: Views,
     /// The transcript that the current input writes, and its viewers besides the seats.
     writing: Option<(Transcript, Vec<Viewer>)>,
 }
@@ -64,15 +66,8 @@ impl Ownership {
     }
 }
 
-pub(super) fn view_texts(views: &Views) -> ViewTexts {
+fn view_texts(views: &Views) -> ViewTexts {
     views.iter().filter_map(|(name, view)| Some((name.clone(), view.text()?.to_owned()))).collect()
-}
-
-fn parse_views(texts: &ViewTexts) -> Option<Views> {
-    texts
-        .iter()
-        .map(|(name, text)| Some((name.clone(), serde_json::from_str(text).ok()?)))
-        .collect()
 }
 
 /// Whether these views are those that the players saw after a step. A view that is missing on either side is skipped.
@@ -109,6 +104,16 @@ impl ScriptedBattle {
 
     pub(super) fn audience(&self, viewers: &[Viewer]) -> Vec<RulesViewer> {
         self.seats_and(viewers).into_iter().map(rules_viewer).collect()
+    }
+
+    /// Returns `None` if a view is invalid, or is a patch of one that this replica lacks.
+    fn parse_views(&self, updates: &ViewTexts) -> Option<Views> {
+        let cache = self.views.lock();
+        let parse = |(name, update): (&String, &String)| {
+            let bases = [&self.ownership.shared_views, &cache.current].map(|it| it.get(name));
+            Some((name.clone(), LazyJson::from_update(update, bases.into_iter().flatten())?))
+        };
+        updates.iter().map(parse).collect()
     }
 
     /// Takes the next reply that needs no call.
@@ -350,7 +355,12 @@ impl OwnedBattle for ScriptedBattle {
             })),
             Err(error) => Some(Err(error.clone())),
         });
-        let parsed = replies.collect::<Option<_>>().zip(parse_views(&transcript.views));
+        // After a replay, the views that the patches need may have yet to be computed.
+        let views = self.parse_views(&transcript.views).or_else(|| {
+            self.current_views(&[]);
+            self.parse_views(&transcript.views)
+        });
+        let parsed = replies.collect::<Option<_>>().zip(views);
         self.ownership.given =
             parsed.map(|(replies, views)| Given { replies, views, is_own: false });
         self.ownership.given.is_some()
@@ -377,6 +387,9 @@ impl OwnedBattle for ScriptedBattle {
             self.ownership.given = Some(given);
         } else if input.input.can_advance_rules() {
             self.discard();
+        }
+        if let Some(given) = self.ownership.given.as_ref().filter(|_| key.is_some()) {
+            self.ownership.shared_views.extend(given.views.clone());
         }
         if let Some(given) =
             self.ownership.given.as_mut().filter(|it| key.is_none() && it.replies.is_empty())
@@ -425,7 +438,8 @@ impl OwnedBattle for ScriptedBattle {
 
     fn add_views(&mut self, CurrentViews { after, views }: &CurrentViews) {
         if *after == self.last && self.outcome.is_none() {
-            self.views.get_mut().current.extend(parse_views(views).unwrap_or_default());
+            let views = self.parse_views(views).unwrap_or_default();
+            self.views.get_mut().current.extend(views);
         }
     }
 

@@ -14,7 +14,7 @@ use serverv2_rules::{
 use super::ScriptedBattle;
 use super::attempts::{Called, Run, bare_step};
 use super::forms::CANNOT_CHECK;
-use super::owned::{Given, view_texts};
+use super::owned::Given;
 use super::results::{NoResult, StepHeader};
 use crate::engine::forms::BattleForms as _;
 use crate::engine::owned::{NoStep, PreparedStep, Transcript, TranscriptKey, ValidChoice};
@@ -150,11 +150,7 @@ impl ScriptedBattle {
                 _ = self.battle_handle.get_mut().warm_up();
                 Err(NoStep::Refused(self.refuse(seat, no_result, before)))
             }
-            run => {
-                let mut prepared = self.conclude(run, (input, &command), header.clone(), call)?;
-                prepared.transcript.serves_spectators = viewers.contains(&RulesViewer::Spectator);
-                Ok(prepared)
-            }
+            run => self.conclude(run, (input, &command), header.clone(), call, viewers),
         }
     }
 
@@ -177,7 +173,7 @@ impl ScriptedBattle {
         };
         let header = self.next_header(&command, call);
         let run = self.run_step(&command, &header, None, viewers, None);
-        self.conclude(run, (input, &command), header, call)
+        self.conclude(run, (input, &command), header, call, viewers)
     }
 
     /// Tries random values, or else a listed choice, and then the battle's latest choices. If they fail too, the state is to blame and not the player's value, and
@@ -244,7 +240,7 @@ impl ScriptedBattle {
         header: StepHeader,
         call: CallContext,
     ) -> Result<PreparedStep, NoStep> {
-        self.conclude(Err(NoResult::Failed(error)), (input, &RulesCommand::View), header, call)
+        self.conclude(Err(NoResult::Failed(error)), (input, &RulesCommand::View), header, call, &[])
     }
 
     /// Keeps a step or its failure until it is committed.
@@ -254,6 +250,7 @@ impl ScriptedBattle {
         (input, command): (Input, &RulesCommand<'_>),
         header: StepHeader,
         call: CallContext,
+        viewers: &[RulesViewer],
     ) -> Result<PreparedStep, NoStep> {
         if self.ownership.trouble.get().is_some() {
             return Err(NoStep::Trouble);
@@ -263,10 +260,16 @@ impl ScriptedBattle {
             Run { step: bare_step(result), reply: None, views: Views::new() }
         });
         let (reply, text) = reply.unzip();
+        let serves_spectators = viewers.contains(&RulesViewer::Spectator);
+        // A spectator's node may start to follow at any step.
+        let has_patches = self.version.has_patches() && !serves_spectators;
+        let base = |name| self.ownership.shared_views.get(name).filter(|_| has_patches);
+        let updates =
+            views.iter().filter_map(|(name, it)| Some((name.clone(), it.to_update(base(name))?)));
         let transcript = Transcript {
             replies: text.into_iter().map(Ok).collect(),
-            views: view_texts(&views),
-            serves_spectators: false,
+            views: updates.collect(),
+            serves_spectators,
         };
         let given = Given { replies: reply.into_iter().map(Ok).collect(), views, is_own: true };
         self.ownership.prepared = Some((TranscriptKey::of_step(&step), given));

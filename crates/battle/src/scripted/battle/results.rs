@@ -149,7 +149,8 @@ impl ScriptedBattle {
         self.log_output(warnings, log);
         lost.map_or(Ok(()), |text| Err(NoResult::Lossy(RulesError::thrown(text))))?;
         let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
-        let encoded = self.encode(header, result.reply.get(), result.state.get());
+        let patch = result.patch.as_deref().filter(|_| self.version.has_patches());
+        let encoded = self.encode(header, result.reply.get(), &result.state, patch);
         Ok((encoded.ok_or(NoResult::TooLarge)?, result, restored))
     }
 
@@ -187,15 +188,25 @@ impl ScriptedBattle {
     /// Returns a result that has only its header.
     pub(super) fn bare_result(&self, header: &StepHeader) -> Blob {
         // A result that cannot be decoded fails the battle.
-        self.encode(header, "", "").unwrap_or_else(|| Blob([0].into()))
+        self.encode(header, "", "", None).unwrap_or_else(|| Blob([0].into()))
     }
 
-    fn encode(&self, header: &StepHeader, reply: &str, state: &str) -> Option<Blob> {
-        let document = format!("{}\n{reply}\n{state}", serde_json::to_string(header).ok()?);
-        Some(Blob(match &self.results {
-            Some(results) => result_codec::encode(&results.document, &document)?.into(),
-            None => document.into_bytes().into(),
-        }))
+    fn encode(
+        &self,
+        header: &StepHeader,
+        reply: &str,
+        state: &str,
+        patch: Option<&str>,
+    ) -> Option<Blob> {
+        let document = [&serde_json::to_string(header).ok()?, reply, state].join("\n");
+        let encoded = match (&self.results, patch) {
+            (Some(it), Some(patch)) => {
+                result_codec::encode_with_patch(&it.document, &document, patch)?
+            }
+            (Some(it), None) => result_codec::encode(&it.document, &document)?,
+            (None, _) => document.into_bytes(),
+        };
+        Some(Blob(encoded.into()))
     }
 
     /// See [`BattleSteps::apply_result`](crate::engine::steps::BattleSteps::apply_result).

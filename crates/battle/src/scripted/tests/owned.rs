@@ -10,6 +10,7 @@ use crate::replica::Choice;
 mod checkpoints;
 mod delivery;
 mod limits;
+mod patches;
 mod prompts;
 
 /// The last feature level at which a battle goes on after a mistake in its rules.

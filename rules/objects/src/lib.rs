@@ -1,0 +1,234 @@
+//! Reads and builds plain QuickJS objects and arrays, without running any JavaScript.
+//!
+//! rquickjs gives no access to a property's flags, and so cannot tell a getter or a hidden property from data. This crate
+//! calls the public C interface instead. Only a rules process runs it.
+
+use std::mem::MaybeUninit;
+use std::ptr::{self, NonNull};
+use std::slice;
+
+use rquickjs::atom::PredefinedAtom;
+use rquickjs::{Array, Ctx, Error, Object, Result, Value, qjs};
+
+const ALL_KEYS: i32 = (qjs::JS_GPN_STRING_MASK | qjs::JS_GPN_SYMBOL_MASK).cast_signed();
+const ORDINARY: i32 = qjs::JS_PROP_C_W_E.cast_signed();
+const ENUMERABLE: i32 = qjs::JS_PROP_ENUMERABLE.cast_signed();
+
+/// The keys of an object, in order. It keeps them alive, so their ids stay valid.
+pub struct Keys<'js> {
+    ctx: Ctx<'js>,
+    table: NonNull<qjs::JSPropertyEnum>,
+    len: u32,
+}
+
+impl<'js> Keys<'js> {
+    #[inline]
+    fn of(object: &Value<'js>) -> Result<Self> {
+        let (ctx, mut table, mut len) = (object.ctx(), ptr::null_mut(), 0);
+        // SAFETY: the value belongs to the context, and both pointers can be written.
+        unsafe {
+            let (ctx, object) = (ctx.as_raw().as_ptr(), object.as_raw());
+            qjs::JS_GetOwnPropertyNames(ctx, &raw mut table, &raw mut len, object, ALL_KEYS);
+        }
+        // The table stays null after a failure.
+        Ok(Self { table: NonNull::new(table).ok_or(Error::Exception)?, ctx: ctx.clone(), len })
+    }
+
+    #[inline]
+    fn entries(&self) -> &[qjs::JSPropertyEnum] {
+        // SAFETY: QuickJS has initialised this many entries, and this value owns them.
+        unsafe { slice::from_raw_parts(self.table.as_ptr(), self.len as usize) }
+    }
+
+    /// Returns a number that only this key has.
+    #[inline]
+    pub fn id(&self, index: usize) -> Option<u32> {
+        self.entries().get(index).map(|it| it.atom)
+    }
+
+    /// Returns a key, which is a string or a symbol.
+    pub fn name(&self, index: usize) -> Result<Value<'js>> {
+        let atom = self.entries()[index].atom;
+        // SAFETY: the atom is alive, and the caller owns the returned value.
+        unsafe { owned(&self.ctx, qjs::JS_AtomToValue(self.ctx.as_raw().as_ptr(), atom)) }
+    }
+}
+
+impl PartialEq for Keys<'_> {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        self.len == other.len
+            && self.entries().iter().zip(other.entries()).all(|(a, b)| a.atom == b.atom)
+    }
+}
+
+impl Drop for Keys<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        let ctx = self.ctx.as_raw().as_ptr();
+        // SAFETY: the table came from this context, and is not used again.
+        unsafe { qjs::JS_FreePropertyEnum(ctx, self.table.as_ptr(), self.len) }
+    }
+}
+
+/// Takes a value that a C function has returned.
+///
+/// # Safety
+///
+/// The caller must own a reference to the value, which must belong to the context.
+#[inline]
+unsafe fn owned<'js>(ctx: &Ctx<'js>, value: qjs::JSValue) -> Result<Value<'js>> {
+    // SAFETY: as the caller promises.
+    let value = unsafe { Value::from_raw(ctx.clone(), value) };
+    // SAFETY: this only reads the tag.
+    if unsafe { qjs::JS_IsException(value.as_raw()) } { Err(Error::Exception) } else { Ok(value) }
+}
+
+/// Adds a reference to a value, for a C function that takes one.
+fn lend(value: &Value<'_>) -> qjs::JSValue {
+    // SAFETY: the value belongs to its context.
+    unsafe { qjs::JS_DupValue(value.ctx().as_raw().as_ptr(), value.as_raw()) }
+}
+
+/// What a plain object or array has besides its values.
+pub struct Layout<'js> {
+    /// `None` for an array.
+    pub keys: Option<Keys<'js>>,
+    /// Whether nothing of it is frozen, sealed or read-only.
+    pub is_mutable: bool,
+}
+
+/// The class and the prototype of plain objects, or of arrays.
+struct Kind<'js> {
+    class: qjs::JSClassID,
+    prototype: Object<'js>,
+}
+
+impl<'js> Kind<'js> {
+    fn of(sample: &Object<'js>) -> Result<Self> {
+        Ok(Self {
+            class: class_of(sample),
+            prototype: sample.get_prototype().ok_or(Error::Unknown)?,
+        })
+    }
+}
+
+#[inline]
+fn class_of(value: &Value<'_>) -> qjs::JSClassID {
+    // SAFETY: this accepts any live value.
+    unsafe { qjs::JS_GetClassID(value.as_raw()) }
+}
+
+/// Reads the plain objects and arrays of one context.
+pub struct Reader<'js> {
+    object: Kind<'js>,
+    array: Kind<'js>,
+}
+
+impl<'js> Reader<'js> {
+    /// Creates a reader.
+    pub fn new(ctx: &Ctx<'js>) -> Result<Self> {
+        let (object, array) = (Object::new(ctx.clone())?, Array::new(ctx.clone())?);
+        Ok(Self { object: Kind::of(&object)?, array: Kind::of(array.as_object())? })
+    }
+
+    /// Whether plain objects or arrays inherit a `toJSON`.
+    pub fn inherits_to_json(&self) -> Result<bool> {
+        Ok(self.array.prototype.contains_key(PredefinedAtom::ToJSON)?
+            || self.object.prototype.contains_key(PredefinedAtom::ToJSON)?)
+    }
+
+    /// Appends the values of an object's properties, or an array's items.
+    ///
+    /// Returns `None` for any other class or prototype, a getter, a property that is not enumerable, and an array with holes or
+    /// further properties.
+    pub fn read(
+        &self,
+        value: &Value<'js>,
+        values: &mut Vec<Value<'js>>,
+    ) -> Result<Option<Layout<'js>>> {
+        let class = class_of(value);
+        let is_array = class == self.array.class;
+        let kind = if is_array { &self.array } else { &self.object };
+        if class != kind.class {
+            return Ok(None);
+        }
+        let (ctx, raw) = (value.ctx().as_raw().as_ptr(), value.as_raw());
+        // SAFETY: the value belongs to the context, and the caller owns the returned prototype.
+        let (prototype, is_extensible) = unsafe {
+            (owned(value.ctx(), qjs::JS_GetPrototype(ctx, raw))?, qjs::JS_IsExtensible(ctx, raw))
+        };
+        if prototype != *kind.prototype.as_value() {
+            return Ok(None);
+        }
+        let keys = Keys::of(value)?;
+        let (mut entries, mut flags) = (keys.entries(), ORDINARY);
+        if is_array {
+            // Indexes come first, and `length` is the oldest of the other keys.
+            let Some((last, indexes)) = entries.split_last() else { return Ok(None) };
+            let (length, length_flags) = property(value, last.atom)?;
+            if last.atom != PredefinedAtom::Length as u32
+                || length.as_int().and_then(|it| usize::try_from(it).ok()) != Some(indexes.len())
+            {
+                return Ok(None);
+            }
+            entries = indexes;
+            flags &= length_flags | !qjs::JS_PROP_WRITABLE.cast_signed();
+        }
+        for entry in entries {
+            let (member, own_flags) = property(value, entry.atom)?;
+            flags &= own_flags;
+            values.push(member);
+        }
+        let is_mutable = flags == ORDINARY && is_extensible == 1;
+        Ok((flags & ENUMERABLE != 0)
+            .then(|| Layout { keys: (!is_array).then_some(keys), is_mutable }))
+    }
+}
+
+/// Returns the value and the flags of an own property. An accessor has no flags.
+#[inline]
+fn property<'js>(object: &Value<'js>, key: qjs::JSAtom) -> Result<(Value<'js>, i32)> {
+    let (ctx, mut found) = (object.ctx(), MaybeUninit::<qjs::JSPropertyDescriptor>::uninit());
+    // SAFETY: the object and the key belong to the context. A result of 1 means that the descriptor is initialised, and that
+    // the caller owns its three values, of which only an accessor's getter and setter need freeing.
+    unsafe {
+        if qjs::JS_GetOwnProperty(ctx.as_raw().as_ptr(), found.as_mut_ptr(), object.as_raw(), key)
+            != 1
+        {
+            return Err(Error::Exception);
+        }
+        let qjs::JSPropertyDescriptor { mut flags, value, getter, setter } = found.assume_init();
+        if flags & qjs::JS_PROP_TMASK.cast_signed() != 0 {
+            drop((owned(ctx, getter), owned(ctx, setter)));
+            flags = 0;
+        }
+        Ok((Value::from_raw(ctx.clone(), value), flags))
+    }
+}
+
+/// Builds an array, or an object with these keys. Like `JSON.parse`, it calls no setter, and has no undefined member.
+pub fn build<'a, 'js: 'a>(
+    ctx: &Ctx<'js>,
+    keys: Option<&Keys<'js>>,
+    values: impl Iterator<Item = &'a Value<'js>>,
+) -> Result<Value<'js>> {
+    let raw = ctx.as_raw().as_ptr();
+    let Some(keys) = keys else {
+        let items: Vec<_> = values.map(lend).collect();
+        let count = i32::try_from(items.len()).or(Err(Error::Allocation))?;
+        // SAFETY: the array takes the references that `lend` has added, and the caller owns the array.
+        return unsafe { owned(ctx, qjs::JS_NewArrayFrom(raw, count, items.as_ptr())) };
+    };
+    let object = Object::new(ctx.clone())?.into_value();
+    for (key, value) in keys.entries().iter().zip(values).filter(|(_, it)| !it.is_undefined()) {
+        // SAFETY: the key is alive, and the object takes the reference that `lend` has added.
+        if unsafe {
+            qjs::JS_DefinePropertyValue(raw, object.as_raw(), key.atom, lend(value), ORDINARY)
+        } < 0
+        {
+            return Err(Error::Exception);
+        }
+    }
+    Ok(object)
+}

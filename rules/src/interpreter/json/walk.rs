@@ -1,0 +1,267 @@
+//! Compares a value with what was last written of it, and makes the patch from the old JSON to the new.
+//!
+//! Each step starts from the JSON of the state, so that it sees no alias, constant or hidden property of an earlier one. A
+//! walk that copies gives the same, but reuses each object of the last copy that is unchanged and still at its place.
+
+use std::cmp::Ordering;
+
+use rquickjs::{Ctx, Value};
+use serverv2_objects::{Keys, Layout, Reader, build};
+
+use crate::lazy_json::DEPTH_MAX;
+use crate::patch::PatchBuilder;
+use crate::result_codec::DOCUMENT_BYTES_MAX;
+
+/// Maximum number of values in a document. Each takes about 50 bytes here.
+const VALUES_MAX: usize = 250_000;
+
+/// A value as it was written.
+pub(super) struct Known<'js> {
+    /// An array or object may have changed since.
+    value: Value<'js>,
+    /// The bytes between the text of the member before and its own: a comma or an opening bracket, and the key.
+    lead: u32,
+    /// The bytes of its text. 0 if it has none.
+    len: u32,
+    inner: Option<Box<Members<'js>>>,
+}
+
+#[derive(Default)]
+struct Members<'js> {
+    /// `None` for an array.
+    keys: Option<Keys<'js>>,
+    all: Vec<Known<'js>>,
+}
+
+impl<'js> Known<'js> {
+    pub(super) fn absent(ctx: &Ctx<'js>) -> Self {
+        Self { value: Value::new_undefined(ctx.clone()), lead: 0, len: 0, inner: None }
+    }
+
+    pub(super) fn value(&self) -> &Value<'js> {
+        &self.value
+    }
+}
+
+/// Why a walk has stopped.
+enum Stop {
+    NotPlain,
+    Failed(rquickjs::Error),
+}
+
+impl From<rquickjs::Error> for Stop {
+    fn from(error: rquickjs::Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+fn require(is_plain: bool) -> Result<(), Stop> {
+    if is_plain { Ok(()) } else { Err(Stop::NotPlain) }
+}
+
+/// One pass over a document. It runs no code of the rules.
+pub(super) struct Walk<'a, 'js> {
+    reader: &'a Reader<'js>,
+    patch: PatchBuilder<'a>,
+    copies: bool,
+    values: usize,
+    /// Empty buffers for the values of an array or object.
+    spare: Vec<Vec<Value<'js>>>,
+    /// The text of the next edit.
+    text: Vec<u8>,
+}
+
+impl<'a, 'js> Walk<'a, 'js> {
+    pub(super) fn new(reader: &'a Reader<'js>, base: &'a str, copies: bool) -> Self {
+        let patch = PatchBuilder::new(base);
+        Self { reader, patch, copies, values: 0, spare: Vec::new(), text: Vec::new() }
+    }
+
+    /// Returns the patch, or `None` if the value is not plain data. `known` is then useless.
+    pub(super) fn run(mut self, known: &mut Known<'js>, value: Value<'js>) -> Option<String> {
+        let ctx = value.ctx().clone();
+        let inherits = self.reader.inherits_to_json().map_err(Stop::from);
+        match inherits.and_then(|it| require(!it)).and_then(|()| self.visit(known, 0, value, 0)) {
+            Ok(_) => return Some(self.patch.finish()),
+            // `JSON.stringify` runs out of memory too, if that was the reason.
+            Err(Stop::Failed(rquickjs::Error::Exception)) => drop(ctx.catch()),
+            Err(_) => {}
+        }
+        None
+    }
+
+    /// Replaces a value whose old text begins at `at`. Returns whether its copy is the value itself.
+    #[inline]
+    fn visit(
+        &mut self,
+        known: &mut Known<'js>,
+        at: usize,
+        value: Value<'js>,
+        depth: usize,
+    ) -> Result<bool, Stop> {
+        if value.is_object() {
+            self.visit_members(known, at, value, depth)
+        } else if known.len > 0 && known.value == value {
+            Ok(true)
+        } else {
+            self.write_scalar(known, at, value)
+        }
+    }
+
+    fn visit_members(
+        &mut self,
+        known: &mut Known<'js>,
+        at: usize,
+        object: Value<'js>,
+        depth: usize,
+    ) -> Result<bool, Stop> {
+        let mut values = self.spare.pop().unwrap_or_default();
+        let Layout { keys, is_mutable } =
+            self.reader.read(&object, &mut values)?.ok_or(Stop::NotPlain)?;
+        self.values += values.len();
+        // The limits also end a cycle, and a value that has one object in very many places.
+        require(depth < DEPTH_MAX && self.values <= VALUES_MAX)?;
+        let (changes, is_new) = (self.patch.changes(), known.inner.is_none());
+        let members = known.inner.get_or_insert_default();
+        // The punctuation and the keys stay, as long as every member does.
+        let mut keeps_leads = !members.align(object.ctx(), keys, &values) && !is_new;
+        let mut is_reused = is_mutable && known.value == object;
+        let Members { keys, all } = &mut **members;
+        let [open, close] = if keys.is_some() { *b"{}" } else { *b"[]" };
+        let (mut cursor, mut len) = (at, 0);
+        for (index, (member, value)) in all.iter_mut().zip(values.drain(..)).enumerate() {
+            let start = cursor + member.lead as usize;
+            let end = start + member.len as usize;
+            if value.is_undefined() && keys.is_some() {
+                keeps_leads &= cursor == end;
+                self.patch.replace(cursor..end, "");
+                (*member, is_reused) = (Known::absent(object.ctx()), false);
+            } else {
+                keeps_leads &= member.len > 0;
+                if !keeps_leads {
+                    self.text.push(if len == 0 { open } else { b',' });
+                    if let Some(keys) = keys {
+                        self.push_string(&keys.name(index)?)?;
+                        self.text.push(b':');
+                    }
+                    member.lead = self.replace(cursor, start)?;
+                }
+                is_reused &= self.visit(member, start, value, depth + 1)?;
+                len += member.lead + member.len;
+            }
+            cursor = end;
+        }
+        self.spare.push(values);
+        let end = at + known.len as usize;
+        if keeps_leads {
+            len += (end - cursor) as u32;
+        } else {
+            self.text.extend((len == 0).then_some(open).into_iter().chain([close]));
+            len += self.replace(cursor, end)?;
+        }
+        known.len = len;
+        require(len as usize <= DOCUMENT_BYTES_MAX)?;
+        is_reused &= self.patch.changes() == changes;
+        known.value = match self.copies && !is_reused {
+            true => build(object.ctx(), keys.as_ref(), all.iter().map(Known::value))?,
+            false => object,
+        };
+        Ok(is_reused)
+    }
+
+    fn write_scalar(
+        &mut self,
+        known: &mut Known<'js>,
+        at: usize,
+        value: Value<'js>,
+    ) -> Result<bool, Stop> {
+        if let Some(number) = value.as_int() {
+            self.text.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
+        } else if value.is_null() {
+            self.text.extend_from_slice(b"null");
+        } else if let Some(is_true) = value.as_bool() {
+            self.text.extend_from_slice(if is_true { b"true" } else { b"false" });
+        } else if let Some(number) = value.as_float() {
+            require(number.is_finite())?;
+            let text = value.ctx().json_stringify(value.clone())?.ok_or(Stop::NotPlain)?;
+            self.text.extend_from_slice(text.to_cstring()?.as_bytes());
+        } else {
+            self.push_string(&value)?;
+        }
+        known.len = self.replace(at, at + known.len as usize)?;
+        // The JSON of -0 is 0.
+        let is_zero = value.as_float().is_some_and(|it| it == 0.0);
+        known.value = if is_zero { Value::new_int(value.ctx().clone(), 0) } else { value };
+        known.inner = None;
+        Ok(!is_zero)
+    }
+
+    fn push_string(&mut self, value: &Value<'js>) -> Result<(), Stop> {
+        let bytes = value.as_string().ok_or(Stop::NotPlain)?.clone().to_cstring()?;
+        require(self.patch.inserted_bytes() + bytes.len() <= DOCUMENT_BYTES_MAX)?;
+        // An unpaired surrogate is not UTF-8.
+        let string = str::from_utf8(bytes.as_bytes()).map_err(|_| Stop::NotPlain)?;
+        serde_json::to_writer(&mut self.text, string).map_err(|_| Stop::NotPlain)
+    }
+
+    /// Replaces a part of the old text with what has been pushed, and returns the length of that.
+    fn replace(&mut self, start: usize, end: usize) -> Result<u32, Stop> {
+        self.patch.replace(start..end, str::from_utf8(&self.text).map_err(|_| Stop::NotPlain)?);
+        let len = self.text.len() as u32;
+        self.text.clear();
+        Ok(len)
+    }
+}
+
+impl<'js> Members<'js> {
+    /// Gives each new value an old member to be compared with, in order. Any choice is right, and a good one makes the patch
+    /// short. Returns `false` if the keys or the number of items are as they were, and nothing has moved.
+    #[inline]
+    fn align(&mut self, ctx: &Ctx<'js>, keys: Option<Keys<'js>>, values: &[Value<'js>]) -> bool {
+        let is_moved =
+            |(old, new): (&Known<'js>, &Value<'js>)| new.is_object() && old.value != *new;
+        let stays = self.keys == keys
+            && (keys.is_some()
+                || self.all.len() == values.len() && !self.all.iter().zip(values).any(is_moved));
+        if !stays {
+            self.realign(ctx, keys, values);
+        }
+        !stays
+    }
+
+    /// Follows members that were removed or inserted in one place, or singly anywhere.
+    fn realign(&mut self, ctx: &Ctx<'js>, keys: Option<Keys<'js>>, values: &[Value<'js>]) {
+        let old_keys = std::mem::replace(&mut self.keys, keys);
+        let mut old = std::mem::replace(&mut self.all, Vec::with_capacity(values.len()));
+        let mut next = 0;
+        for index in 0..values.len() {
+            let is_same = |old_index: usize, index: usize| match (&old_keys, &self.keys) {
+                (Some(old), Some(new)) => {
+                    old.id(old_index).is_some_and(|id| new.id(index) == Some(id))
+                }
+                _ => old.get(old_index).is_some_and(|it| values.get(index) == Some(&it.value)),
+            };
+            // Equal numbers or strings are too common to show that a neighbour has moved.
+            let is_unique = self.keys.is_some() || values[index].is_object();
+            let (old_left, new_left) = (old.len() - next, values.len() - index);
+            let surplus = old_left.abs_diff(new_left);
+            let skipped = match old_left.cmp(&new_left) {
+                _ if old_left == 0 => None,
+                _ if is_same(next, index) => Some(0),
+                Ordering::Greater if is_same(next + surplus, index) => Some(surplus),
+                Ordering::Less if is_same(next, index + surplus) => None,
+                _ if is_unique && is_same(next + 1, index) => Some(1),
+                _ if is_unique && is_same(next, index + 1) => None,
+                _ => Some(0),
+            };
+            let mut member = Known::absent(ctx);
+            if let Some(skipped) = skipped {
+                std::mem::swap(&mut member, &mut old[next + skipped]);
+                member.lead +=
+                    old[next..next + skipped].iter().map(|it| it.lead + it.len).sum::<u32>();
+                next += skipped + 1;
+            }
+            self.all.push(member);
+        }
+    }
+}
