@@ -114,11 +114,12 @@ test('a rebuild pauses its own clocks and holds up no other battle', async t => 
   bob.socket.on('timerSnapshot', ({ snapshots }) => pauses.push(snapshots[0].hasActiveAnimations))
   node.killRules()
   const [bystander] = await battle(node, { work: 0 }, 0)
-  let state
-  ann.ask('getState').then(({ data }) => (state = data))
+  // Only a step needs the rules: the node still has the views.
+  const chosen = ann.choose('go')
   await bystander.choose('go')
-  assert.equal(state, undefined, 'the bystander is answered during the rebuild')
-  assert.equal((await until('the state', () => state)).turn, TURNS)
+  assert.equal(ann.chosen.length, TURNS, 'the bystander is answered during the rebuild')
+  await chosen
+  assert.equal((await ann.ask('getState')).data.turn, TURNS + 1)
   await until('the pause and its end', () => pauses.includes(true) && pauses.at(-1) === false)
 })
 
