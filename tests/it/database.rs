@@ -16,6 +16,7 @@ mod conflicts;
 mod defaults;
 mod expiry;
 mod failover;
+mod losses;
 mod outage;
 mod poolers;
 mod privileges;

@@ -10,7 +10,7 @@ use crate::control::{failure_output, run_cli, success_output};
 use crate::email::{access_token, register};
 use crate::harness::cluster::TestCluster;
 use crate::harness::fault_proxy::FaultProxy;
-use crate::harness::postgres::Database;
+use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::redis::Redis;
 use crate::harness::relay::SmtpRelay;
@@ -214,6 +214,39 @@ async fn erasure_finishes_by_itself_after_a_database_outage_and_a_restart() {
     wait_until_complete(&server, 1).await;
     assert_eq!(tables_with(&database, ann), Vec::<String>::new());
     assert_eq!(files_with(server.dir(), ann), Vec::<PathBuf>::new());
+}
+
+#[tokio::test]
+async fn erasures_that_a_database_failover_has_lost_are_repeated() {
+    let mut old = Postgres::start().await;
+    let database = old.database();
+    let proxy = FaultProxy::to(old.port()).await;
+    let server = database.through(proxy.port).configure(Options::default()).start().await;
+    let battle = TestBattle::started(&server).await;
+    surrender(&battle.a, &battle.b).await;
+    let rated = async || database.sql("select count(*) from player_elo_ratings");
+    eventually("the ratings", rated, |count| count == "2").await;
+
+    old.stop();
+    let new = old.copy().await;
+    old.start_again().await;
+    // The new primary has never had the second player.
+    let (ann, late) = (battle.a.id.as_str(), guest(&server).await);
+    for player in [ann, &late] {
+        cli(&server, &["player", "erase", player, "--yes"]).await;
+    }
+    let checked =
+        "select encode(player, 'escape') from serverv2.requests where key = 'checked erasures'";
+    eventually("the mark", async || database.sql(checked), |mark| mark == "2").await;
+    eventually("finished erasures", || status(&server), |it| it["unfinished"] == 0).await;
+
+    let database = database.through(new.port());
+    assert!(!tables_with(&database, ann).is_empty());
+    proxy.redirect_to(new.port());
+    old.kill();
+    eventually("the mark again", async || database.sql(checked), |mark| mark == "2").await;
+    assert_eq!(tables_with(&database, ann), Vec::<String>::new());
+    assert_eq!(database.sql("select count(*) from serverv2.requests where scope = 'erased'"), "2");
 }
 
 #[tokio::test]

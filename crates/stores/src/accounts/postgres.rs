@@ -43,6 +43,7 @@ pub(crate) mod error;
 pub(super) mod expiry;
 mod exposure;
 pub(crate) mod links;
+pub(crate) mod marks;
 mod migrations;
 mod open;
 pub(super) mod players;
@@ -71,8 +72,6 @@ const ATTEMPTS_MAX: u32 = 3;
 const ATTEMPT_DELAY: Duration = Duration::from_millis(50);
 /// Maximum number of requests running in or waiting for the database. Further requests fail as if it were unreachable.
 const QUERIES_WAITING_MAX: usize = 512;
-/// Timeout for erasing a player, who may have thousands of battles.
-const ERASE_TIMEOUT: Duration = Duration::from_secs(20);
 /// SQL condition for a row of `battle_records` that this server has written. Its id is a UUID of version 5, made from the
 /// room's id. The Node server's are of version 4.
 pub(crate) const IS_OWN_REPORT: &str =
@@ -359,7 +358,7 @@ impl Accounts for PostgresAccounts {
                 return Ok(0);
             }
             let erase = |_| Box::pin(erase::player(&self.database.pool, player));
-            let battles = self.database.query_with_timeout(ERASE_TIMEOUT, erase).await?;
+            let battles = self.database.query_with_timeout(erase::TIMEOUT, erase).await?;
             self.auth_cache.invalidate(player);
             Ok(battles)
         })

@@ -36,6 +36,7 @@ use crate::accounts::{Database, StoreError, StoreFuture};
 mod archive;
 mod ratings;
 mod read;
+mod repair;
 mod restored;
 mod seats;
 mod sweep;
@@ -108,6 +109,8 @@ impl PostgresReports {
         error: Option<&str>,
     ) -> Result<ReportWrite, StoreError> {
         self.write_results_first().await?;
+        let body = body.map_err(|reason| reason.to_string());
+        let body = body.as_ref().copied().map_err(String::as_str);
         // This timeout is longer than a request's, because no client is waiting.
         let close = |_| Box::pin(write::close(&self.database.pool, row, body, error));
         let written = self.database.query_with_timeout(CLOSE_TIMEOUT, close).await;

@@ -51,6 +51,9 @@ pub fn run(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         tokio::spawn(super::scrubber::run(cluster.clone(), retention));
+        if let Some(database) = database.clone() {
+            tokio::spawn(database.run_repair(retention));
+        }
         let mut last_sweep: Option<Instant> = None;
         loop {
             sleep(CHECK_INTERVAL).await;

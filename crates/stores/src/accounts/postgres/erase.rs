@@ -8,15 +8,21 @@
 //! after which released nodes could not start.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serverv2_machine::{ERASED_NAME, ErasedId, PlayerId, Seat, Seats};
 use tokio_postgres::Row;
 
 use super::error::QueryError;
 use super::pool::{PgPool, PgTransaction};
+use super::value::SqlValue;
 
-/// SQL that sets the statement timeout for an erasure.
+/// Timeout for erasing a player, who may have thousands of battles, and the SQL that sets its statement timeout.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 const SET_STATEMENT_TIMEOUT: &str = "set local statement_timeout = '15s'";
+
+const ADD_TOMBSTONES: &str = "insert into serverv2.requests (scope, key, kind, player, at) \
+    select 'erased', unnest($1::text[]), 'erasure', '', 'infinity' on conflict do nothing";
 
 /// SQL that removes everything from a battle's row that may name a player.
 const WITHOUT_TEXTS: &str = "battle_messages = '[]', final_state = '{}', \
@@ -30,7 +36,7 @@ pub(crate) async fn has_battle_seats(tx: &mut PgTransaction) -> Result<bool, Que
 }
 
 /// Erases a player and returns the number of their battles.
-pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, QueryError> {
+pub(crate) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, QueryError> {
     let id = player.to_string();
     let mut tx = pool.begin().await?;
     tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
@@ -42,9 +48,7 @@ pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
         battles += anonymise_seats(&mut tx, &id).await?;
     }
     super::results::erase(&mut tx, player).await?;
-    let sql = "insert into serverv2.requests (scope, key, kind, player, at) \
-               values ('erased', $1, 'erasure', '', 'infinity') on conflict do nothing";
-    tx.run(sql, &[ErasedId::from(player).to_string().into()]).await?;
+    tx.run(ADD_TOMBSTONES, &[keys(&[player.into()])]).await?;
     for sql in [
         "delete from serverv2.code_windows where counted in \
          (select 'address ' || lower(email) from players where id = $1 union \
@@ -73,6 +77,43 @@ pub(crate) async fn are_erased(
     let sql = "select key from serverv2.requests where scope = 'erased' and key = any($1)";
     let found = texts(tx.rows(sql, &[hashes.as_slice().to_vec().into()]).await?)?;
     Ok(hashes.map(|hash| found.contains(&hash)))
+}
+
+fn keys(hashes: &[ErasedId]) -> SqlValue<'static> {
+    hashes.iter().map(ToString::to_string).collect::<Vec<_>>().into()
+}
+
+/// Adds tombstones for players of whom the database has nothing.
+pub(crate) async fn add_tombstones(
+    pool: &Arc<PgPool>,
+    hashes: &[ErasedId],
+) -> Result<(), QueryError> {
+    let mut tx = pool.begin().await?;
+    tx.run(ADD_TOMBSTONES, &[keys(hashes)]).await?;
+    tx.commit().await
+}
+
+/// Counts the tombstones other than these.
+pub(crate) async fn count_tombstones(
+    tx: &mut PgTransaction,
+    except: &[ErasedId],
+) -> Result<u64, QueryError> {
+    let sql = "select count(*) from serverv2.requests where scope = 'erased' and key <> all($1)";
+    let count = tx.row(sql, &[keys(except)]).await?.map(|row| row.try_get(0)).transpose()?;
+    Ok(count.map_or(0, i64::unsigned_abs))
+}
+
+/// Returns those of these hashes that have no tombstone.
+pub(crate) async fn without_tombstone(
+    pool: &Arc<PgPool>,
+    hashes: &[ErasedId],
+) -> Result<Vec<ErasedId>, QueryError> {
+    let sql = "select hash from unnest($1::text[]) as hash \
+        where not exists (select from serverv2.requests where scope = 'erased' and key = hash)";
+    let mut tx = pool.begin().await?;
+    let rows = tx.rows(sql, &[keys(hashes)]).await?;
+    tx.end_read_only();
+    Ok(texts(rows)?.iter().filter_map(|hash| hash.parse().ok()).collect())
 }
 
 /// Returns the next page of tombstones.

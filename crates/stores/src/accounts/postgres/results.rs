@@ -3,6 +3,7 @@
 //! The table may be missing (`requirements.rs`). Results then wait in rows of `serverv2.requests`, where `kind` has the
 //! players, `player` the record, and `at` the expiry. They are written again once the table exists.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serverv2_battle::results::WireResult;
@@ -109,14 +110,24 @@ async fn put(
     tx.run(&sql, if has_table { &values } else { &values[..6] }).await.map(drop)
 }
 
-/// Returns whether this battle's result is missing from where [`write`] would put it.
+/// Returns those of these battles whose result is where [`write`] would put it.
+pub(crate) async fn stored(
+    tx: &mut PgTransaction,
+    ids: &[ReportId],
+) -> Result<BTreeSet<ReportId>, QueryError> {
+    let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
+    let sql = match has_table(tx).await? {
+        true => "select battle_id from serverv2.battle_results where battle_id = any($1)",
+        false => "select key from serverv2.requests where scope = 'result' and key = any($1)",
+    };
+    let rows = tx.rows(sql, &[ids.into()]).await?;
+    Ok(rows.iter().filter_map(|row| ReportId::parse(row.try_get(0).ok()?)).collect())
+}
+
+/// Returns whether this battle's result is not [`stored`].
 pub(crate) async fn lacks(pool: &Arc<PgPool>, id: ReportId) -> Result<bool, QueryError> {
     let mut tx = pool.begin().await?;
-    let sql = match has_table(&mut tx).await? {
-        true => "select 1 from serverv2.battle_results where battle_id = $1",
-        false => "select 1 from serverv2.requests where scope = 'result' and key = $1",
-    };
-    let lacks = tx.row(sql, &[id.to_string().as_str().into()]).await?.is_none();
+    let lacks = stored(&mut tx, &[id]).await?.is_empty();
     tx.end_read_only();
     Ok(lacks)
 }

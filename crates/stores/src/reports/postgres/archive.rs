@@ -169,7 +169,7 @@ impl PostgresReports {
     }
 
     /// Goes back from a result's number until the database has the one before. A failover may have lost the latest rows.
-    async fn first_missing(&self, mut next: u64) -> Result<u64, StoreError> {
+    pub(super) async fn first_missing(&self, mut next: u64) -> Result<u64, StoreError> {
         let kept_from = WallTime(wall_ms().saturating_sub(RESULT_MS));
         loop {
             let last = self.cluster.read(|_, it| ResultsView::new(it).at(next.checked_sub(1)?));

@@ -94,7 +94,7 @@ pub(super) async fn open(pool: &Arc<PgPool>, row: &ReportRow) -> Result<(), Quer
 pub(super) async fn close(
     pool: &Arc<PgPool>,
     (row, details): (&ReportRow, &ReportDetails),
-    body: Result<Option<&ReportBody>, MissingReason>,
+    body: Result<Option<&ReportBody>, &str>,
     error: Option<&str>,
 ) -> Result<ReportWrite, QueryError> {
     // The caller has checked that the battle has ended.
@@ -102,12 +102,12 @@ pub(super) async fn close(
     let mut tx = pool.begin().await?;
     tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
     let row = &without_erased(&mut tx, row).await?;
-    let mut details = details.clone();
+    let (mut details, erased) = (details.clone(), MissingReason::PlayerErased.to_string());
     let (body, error) = if row.players.iter().any(|player| player.is_erased()) {
         // The messages and the texts from the rules may name the player.
         let is_played = matches!(end.result, ReportResult::Played(_));
         details.reason = details.reason.map(|it| if is_played { "finished".into() } else { it });
-        (Err(MissingReason::PlayerErased), None)
+        (Err(erased.as_str()), None)
     } else {
         (body, error)
     };
@@ -201,12 +201,7 @@ async fn update_stats(
 }
 
 /// Builds the metadata JSON in the form that the routes return for an embedded report.
-fn metadata(
-    row: &ReportRow,
-    report: &Report,
-    why: Option<MissingReason>,
-    error: Option<&str>,
-) -> String {
+fn metadata(row: &ReportRow, report: &Report, why: Option<&str>, error: Option<&str>) -> String {
     let (room, true_reason) = match &report.metadata {
         ReportMetadata::Embedded { room, true_reason, .. } => (room, true_reason),
         ReportMetadata::Stored(stored) => return stored.get().to_owned(),
