@@ -50,6 +50,46 @@ async fn writes_go_to_new_primary_after_failover() {
 }
 
 #[tokio::test]
+async fn absent_synchronous_standby_costs_no_more_connections_and_no_reads() {
+    let mut old = Postgres::start().await;
+    let database = old.database();
+    let proxy = FaultProxy::to(old.port()).await;
+    let options = Server::with("DATABASE_CONNECTIONS_MAX", "4").env("RATE_LIMIT_AUTH", "0");
+    let server = database.through(proxy.port).configure(options).start().await;
+    let player = guest(&server).await;
+    old.stop();
+    let new = old.copy().await;
+    old.start_again().await;
+    let wait_for_standby = |name: &str| {
+        database.sql(&format!("alter system set synchronous_standby_names = '{name}'"));
+        database.sql("select pg_reload_conf()");
+    };
+    let waiting = "select count(*) from pg_stat_activity where wait_event = 'SyncRep'";
+    let after_writes = async || {
+        create_concurrently(&server).await;
+        database.sql(waiting)
+    };
+
+    wait_for_standby("away");
+    eventually("commits that wait", after_writes, |count| count != "0").await;
+    // The node has by then looked twice whether they still wait.
+    let oldest = format!("{waiting} and xact_start < now() - interval '15 seconds'");
+    let ages = async || (after_writes().await, database.sql(&oldest));
+    let (count, _) = eventually("long waits", ages, |(_, old)| old != "0").await;
+    assert_eq!(count, "3");
+    let read = async || check(&server, &player).await.status;
+    eventually("a read", read, |status| *status == StatusCode::OK).await;
+    wait_for_standby("");
+    eventually("writes with a standby", || writes_succeed(&server), |written| *written).await;
+
+    // The former primary keeps its connections open.
+    wait_for_standby("away");
+    eventually("commits that wait again", after_writes, |count| count == "3").await;
+    proxy.redirect_to(new.port());
+    eventually("writes to the new primary", || writes_succeed(&server), |written| *written).await;
+}
+
+#[tokio::test]
 async fn writable_server_is_chosen_from_host_list() {
     let mut standby = Postgres::start().await;
     let database = standby.database();

@@ -36,6 +36,7 @@ use crate::credentials::CodeKey;
 
 mod auth_cache;
 mod codes;
+mod commits;
 mod connect;
 mod epoch;
 pub(crate) mod erase;

@@ -45,6 +45,8 @@ pub(crate) enum QueryError {
     Sql(Error),
     /// The response to a commit was lost.
     CommitUnknown(Error),
+    /// No commit was sent, because too many earlier ones have not returned.
+    CommitsStalled,
     /// The operation timed out.
     Timeout,
     /// This node may not write: another cluster holds the database, or this is a rehearsal.
@@ -89,7 +91,9 @@ impl QueryError {
     fn classify(&self) -> ErrorClass {
         match self {
             Self::Rejected(_) => ErrorClass::Bug,
-            Self::Fenced | Self::Timeout | Self::CommitUnknown(_) => ErrorClass::Transient,
+            Self::Fenced | Self::Timeout | Self::CommitUnknown(_) | Self::CommitsStalled => {
+                ErrorClass::Transient
+            }
             Self::Unreadable => {
                 ErrorClass::Operator("use the newest version that has written to this database")
             }
@@ -123,6 +127,7 @@ impl QueryError {
             Self::Rejected(_)
             | Self::Connect(..)
             | Self::Tls(_)
+            | Self::CommitsStalled
             | Self::Timeout
             | Self::Fenced
             | Self::Unreadable => false,
@@ -156,6 +161,9 @@ impl QueryError {
         match self {
             Self::Rejected(rejection) => rejection.to_string(),
             Self::Timeout => "timed out".into(),
+            Self::CommitsStalled => {
+                "commits do not return: is its synchronous standby away?".into()
+            }
             Self::Fenced => "this cluster does not hold the database".into(),
             Self::Unreadable => "a stored result or protection cannot be decoded".into(),
             Self::Tls(problem) => problem.to_string(),

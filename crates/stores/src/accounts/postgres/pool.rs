@@ -8,7 +8,8 @@
 //!   respond may be dead or queued at a busy pooler; opening a new one shows which.
 //! * A caller that cannot open a new connection takes the next one that is returned, because a pooler or a full
 //!   database may allow fewer connections than the configured maximum.
-//! * A connection with an unfinished statement or transaction is never reused.
+//! * A connection with an unfinished statement or transaction is never reused. One with an unfinished commit still counts
+//!   (`commits.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Row, SimpleQueryMessage};
 
+use super::commits::{Commits, NONE_WAITS};
 use super::connect::{PgConnection, PgConnector};
 use super::error::QueryError;
 use super::value::SqlValue;
@@ -36,7 +38,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 const IDLE_MAX: Duration = Duration::from_secs(30);
 /// Maximum age of a connection, because DNS records change and its memory use on the server grows.
 const AGE_MAX: Duration = Duration::from_secs(1_800);
-/// Interval between sweeps for idle connections.
+/// Interval between sweeps for idle connections and stalled commits.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Starts a transaction. The server-side timeouts are longer than any of our statements takes and shorter than a caller
 /// waits. The isolation level is explicit because a statement must see what others committed while it waited for a
@@ -57,6 +59,7 @@ pub(crate) struct PgPool {
     /// The id of the cluster that writes, or `None` if this node only reads.
     epoch: Option<String>,
     permits: Arc<Semaphore>,
+    commits: Commits,
     idle: Mutex<IdleConnections>,
     /// Notified when a connection is returned.
     returned: Notify,
@@ -84,6 +87,7 @@ impl PgPool {
             connector,
             epoch,
             permits: Arc::new(Semaphore::new(connections_max as usize)),
+            commits: Commits::new(connections_max as usize),
             idle: Mutex::new(IdleConnections {
                 connections: Vec::new(),
                 valid_from: Instant::now(),
@@ -96,9 +100,24 @@ impl PgPool {
                 sleep(SWEEP_INTERVAL).await;
                 let Some(pool) = weak.upgrade() else { return };
                 pool.idle.lock().connections.retain(|idle| idle.since.elapsed() < IDLE_MAX);
+                if pool.commits.are_stalled() {
+                    let _ = timeout(SWEEP_INTERVAL, pool.check_stalled_commits()).await;
+                }
             }
         });
         pool
+    }
+
+    /// Gives up the stalled commits unless they wait on the server that a new connection reaches. They are otherwise at a
+    /// former primary, or their connections are dead.
+    async fn check_stalled_commits(self: &Arc<Self>) -> Result<(), QueryError> {
+        self.invalidate_connections();
+        let mut tx = self.begin().await?;
+        if tx.row(NONE_WAITS, &[]).await?.is_some() {
+            self.commits.give_up();
+        }
+        tx.end_read_only();
+        Ok(())
     }
 
     /// Returns the connector, for opening connections outside the pool.
@@ -129,6 +148,7 @@ impl PgPool {
                 pooled: Some(pooled),
                 is_in_flight: false,
                 is_broken: false,
+                commit_slot: None,
                 end_statement: "rollback",
             })
         })
@@ -271,6 +291,8 @@ pub(crate) struct PgTransaction {
     is_in_flight: bool,
     /// Whether a statement has failed, so that the transaction cannot be committed.
     is_broken: bool,
+    /// Held from the moment that the commit is sent.
+    commit_slot: Option<OwnedSemaphorePermit>,
     /// The statement that ends the transaction on drop.
     end_statement: &'static str,
 }
@@ -357,9 +379,8 @@ impl PgTransaction {
     /// Commits the transaction with this statement, whoever holds the database.
     pub(super) async fn commit_unchecked(mut self, statement: &str) -> Result<(), QueryError> {
         let pooled = self.pooled.as_ref().filter(|_| !self.is_broken).ok_or(QueryError::Timeout)?;
-        self.is_in_flight = true;
+        self.commit_slot = Some(pooled.pool.commits.slot().await?);
         let result = pooled.connection.client.batch_execute(statement).await;
-        self.is_in_flight = false;
         match (result, self.pooled.take()) {
             (Ok(()), Some(pooled)) => {
                 pooled.release();
@@ -381,7 +402,12 @@ impl Drop for PgTransaction {
         let end_statement = self.end_statement;
         // The runtime may already be gone during shutdown.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let commit_slot = self.commit_slot.take();
         runtime.spawn(async move {
+            if commit_slot.is_some() {
+                pooled.pool.commits.outlast(&pooled.connection.client).await;
+                return drop((pooled, commit_slot));
+            }
             let ended =
                 timeout(LIVENESS_TIMEOUT, pooled.connection.client.batch_execute(end_statement))
                     .await;
