@@ -16,6 +16,7 @@ mod conflicts;
 mod defaults;
 mod expiry;
 mod failover;
+mod hosts;
 mod losses;
 mod outage;
 mod poolers;
@@ -28,6 +29,10 @@ const BIND: &str = "/api/v1/email/bind";
 
 async fn check(server: &Server, player: &str) -> HttpResponse {
     Http::get(server, &format!("/api/v1/auth/check-player/{player}")).send().await
+}
+
+async fn create(server: &Server) -> HttpResponse {
+    Http::post(server, "/api/v1/auth/create-guest").send().await
 }
 
 async fn post(server: &Server, path: &str, body: &Value) -> HttpResponse {

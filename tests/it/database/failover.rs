@@ -2,18 +2,14 @@
 
 use hyper::StatusCode;
 
-use super::{BIND, check, code, post, with_code};
+use super::{BIND, check, code, create, post, with_code};
 use crate::harness::fault_proxy::FaultProxy;
 use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::Options;
-use crate::harness::{Http, HttpResponse, Server, eventually, guest};
+use crate::harness::{HttpResponse, Server, eventually, guest};
 
 /// More than a node's connection pool size.
 const MANY: usize = 12;
-
-async fn create(server: &Server) -> HttpResponse {
-    Http::post(server, "/api/v1/auth/create-guest").send().await
-}
 
 /// Creates guests concurrently, so that the node opens several connections.
 async fn create_concurrently(server: &Server) -> Vec<HttpResponse> {
@@ -87,21 +83,6 @@ async fn absent_synchronous_standby_costs_no_more_connections_and_no_reads() {
     eventually("commits that wait again", after_writes, |count| count == "3").await;
     proxy.redirect_to(new.port());
     eventually("writes to the new primary", || writes_succeed(&server), |written| *written).await;
-}
-
-#[tokio::test]
-async fn writable_server_is_chosen_from_host_list() {
-    let mut standby = Postgres::start().await;
-    let database = standby.database();
-    standby.stop();
-    let primary = standby.copy().await;
-    standby.start_as_standby().await;
-    let unused_port = crate::harness::ports::Port::reserve();
-    let (one, two) = (unused_port.number, standby.port());
-    let servers = format!("127.0.0.1:{one},127.0.0.1:{two},127.0.0.1:{}/", primary.port());
-    let url = database.url.replace(&format!("127.0.0.1:{two}/"), &servers);
-    let server = Server::with("DATABASE_URL", &url).start().await;
-    assert!(writes_succeed(&server).await);
 }
 
 #[tokio::test]

@@ -96,6 +96,11 @@ impl FaultProxy {
         self.state.send_modify(|state| state.to = port);
     }
 
+    /// Delays all data, so that a round trip takes this long.
+    pub(crate) fn set_round_trip_ms(&self, ms: u64) {
+        self.state.send_modify(|state| state.latency_ms = ms / 2..ms / 2);
+    }
+
     /// Makes new connections get this response to their first data, after which they are closed.
     pub(crate) fn reject_with(&self, rejection: Option<Vec<u8>>) {
         self.state.send_modify(|state| state.rejection = rejection);

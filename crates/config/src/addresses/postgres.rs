@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use serverv2_base::text::secret::Secret;
 use tokio_postgres::config::ChannelBinding;
@@ -16,7 +17,7 @@ mod tls;
 pub use tls::{PostgresTlsOptions, RootCertificates, SslMode};
 
 /// Supported parameters, each with the environment variable used as its fallback.
-const PARAMETERS: [(&str, &str); 15] = [
+const PARAMETERS: [(&str, &str); 16] = [
     ("host", "PGHOST"),
     ("hostaddr", "PGHOSTADDR"),
     ("port", "PGPORT"),
@@ -32,13 +33,13 @@ const PARAMETERS: [(&str, &str); 15] = [
     ("sslnegotiation", "PGSSLNEGOTIATION"),
     ("channel_binding", "PGCHANNELBINDING"),
     ("target_session_attrs", "PGTARGETSESSIONATTRS"),
+    ("connect_timeout", "PGCONNECT_TIMEOUT"),
 ];
 /// Parameters meant for other clients, which are safe to ignore: this server works through poolers without
 /// configuration and has its own setting for the number of connections.
-const IGNORED_PARAMETERS: [&str; 12] = [
+const IGNORED_PARAMETERS: [&str; 11] = [
     "application_name",
     "client_encoding",
-    "connect_timeout",
     "connection_limit",
     "fallback_application_name",
     "pgbouncer",
@@ -52,6 +53,9 @@ const IGNORED_PARAMETERS: [&str; 12] = [
 /// Directories searched for PostgreSQL's Unix socket if no host is given.
 const SOCKET_DIRS: [&str; 3] = ["/var/run/postgresql", "/private/tmp", "/tmp"];
 const PORT: u16 = 5432;
+/// The default of `connect_timeout` in seconds, and its maximum, which also stands for "no timeout".
+const CONNECT_TIMEOUT_S: u64 = 5;
+const CONNECT_TIMEOUT_MAX_S: u64 = 60;
 /// Password placeholder in the connection strings shown by Supabase.
 const PLACEHOLDER: &str = "[YOUR-PASSWORD]";
 
@@ -85,6 +89,8 @@ pub struct PostgresTarget {
     pub binding: ChannelBinding,
     /// Whether read-only servers must be skipped.
     pub must_write: bool,
+    /// Timeout for connecting to one server.
+    pub connect_timeout: Duration,
     /// Warnings to show to the operator.
     pub warnings: Vec<String>,
 }
@@ -150,6 +156,12 @@ fn parse_with_env(
         Some("require") => ChannelBinding::Require,
         Some(_) => return Err("channel_binding must be disable, prefer or require".into()),
     };
+    let connect_timeout_s = match parameter("connect_timeout").map(|it| it.trim().parse::<i64>()) {
+        None => CONNECT_TIMEOUT_S,
+        Some(Ok(..=0)) => CONNECT_TIMEOUT_MAX_S,
+        Some(Ok(seconds)) => seconds.unsigned_abs().min(CONNECT_TIMEOUT_MAX_S),
+        Some(Err(_)) => return Err("connect_timeout must be a whole number of seconds".into()),
+    };
     let (user, database) = (parameter("user"), parameter("dbname"));
     Ok(PostgresTarget {
         hosts: hosts(&parameters, user.as_deref(), database.as_deref(), &mut warnings)?,
@@ -159,6 +171,7 @@ fn parse_with_env(
         database,
         binding,
         must_write,
+        connect_timeout: Duration::from_secs(connect_timeout_s),
         warnings,
     })
 }

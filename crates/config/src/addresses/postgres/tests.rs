@@ -124,3 +124,14 @@ fn invalid_connection_string_is_rejected_with_advice() {
         assert!(problem.contains(advice), "{text}: {problem}");
     }
 }
+
+#[test]
+fn connect_timeout_has_a_default_and_a_maximum() {
+    let seconds = |query: &str| {
+        let target =
+            parse_with_env(&format!("postgres://db/game?connect_timeout={query}"), &|_| None);
+        target.ok().map(|it| it.connect_timeout.as_secs())
+    };
+    let expected = [Some(5), Some(10), Some(60), Some(60), Some(60), None];
+    assert_eq!(["", "10", "0", "-1", "3600", "10s"].map(seconds), expected);
+}

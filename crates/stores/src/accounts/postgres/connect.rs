@@ -1,13 +1,18 @@
 //! Opens connections to the first reachable and suitable server, using TLS as `sslmode` specifies.
+//!
+//! Several servers are tried with staggered starts. A slow attempt continues beside the later ones, because the primary may
+//! be the most distant.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures::StreamExt as _;
 use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use serverv2_config::addresses::postgres::{PostgresHost, PostgresTarget, SslMode};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::config::{SslMode as DriverSslMode, SslNegotiation, TargetSessionAttrs};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Config};
@@ -18,8 +23,8 @@ use super::tls::PgTlsError;
 
 /// The `application_name` that identifies our connections in the database's system views.
 const APPLICATION_NAME: &str = "serverv2";
-/// Timeout for connecting to one of several servers.
-const HOST_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time after which the next server is tried too.
+const STAGGER: Duration = Duration::from_millis(250);
 /// Timeout for connecting to one of a server's IP addresses. Allows for the OS retransmitting the SYN after one second.
 const ADDRESS_TIMEOUT: Duration = Duration::from_millis(1_200);
 /// TCP keep-alive: the idle time before the first probe, the interval between probes, and the number of probes.
@@ -40,56 +45,119 @@ pub(super) struct PgConnection {
     _close_on_drop: oneshot::Sender<()>,
 }
 
+#[derive(Clone, PartialEq)]
+enum HostState {
+    Unknown,
+    Primary,
+    Standby,
+    /// The error's description and advice.
+    Failed(String, Option<&'static str>),
+}
+
 /// Opens connections to the configured servers.
 pub(super) struct PgConnector {
     target: PostgresTarget,
-    /// Index of the server that was last used successfully.
-    last_host: AtomicUsize,
+    /// The outcome of the latest attempt at each of several servers.
+    states: Mutex<Vec<HostState>>,
     /// Why the latest connection fell back to plain text, if it did.
     fallback: Mutex<Option<String>>,
 }
 
 impl PgConnector {
     pub(super) fn new(target: PostgresTarget) -> Self {
-        Self { target, last_host: AtomicUsize::new(0), fallback: Mutex::new(None) }
+        let states = Mutex::new(vec![HostState::Unknown; target.hosts.len()]);
+        Self { target, states, fallback: Mutex::new(None) }
+    }
+
+    /// Returns the timeout for connecting to one server.
+    pub(super) fn timeout(&self) -> Duration {
+        self.target.connect_timeout
     }
 
     /// Opens a connection. Host names are resolved again each time, because their addresses may have changed.
     pub(super) fn connect(&self) -> BoxFuture<'_, Result<PgConnection, QueryError>> {
         Box::pin(async move {
-            let count = self.target.hosts.len();
-            if count == 1 {
-                return self.connect_to(&self.target.hosts[0], self.target.must_write).await;
+            if let [host] = &self.target.hosts[..] {
+                return self.connect_to(host, self.target.must_write).await;
             }
-            let (first, mut read_only_host, mut problem) =
-                (self.last_host.load(Ordering::Relaxed), None, None);
-            for index in (first..first + count).map(|index| index % count) {
-                let connecting = self.connect_to(&self.target.hosts[index], true);
-                match timeout(HOST_TIMEOUT, connecting).await.unwrap_or(Err(QueryError::Timeout)) {
-                    Ok(connection) => {
-                        self.last_host.store(index, Ordering::Relaxed);
-                        return Ok(connection);
-                    }
-                    Err(QueryError::Connect(error)) if is_read_only(&error) => {
-                        read_only_host.get_or_insert(index);
-                        problem = Some(QueryError::Connect(error));
-                    }
-                    Err(other) => {
-                        problem.get_or_insert(other);
-                    }
+            let (count, first) = (self.target.hosts.len(), self.find(&HostState::Primary));
+            let mut waiting = (0..count).map(|at| (first.unwrap_or(0) + at) % count);
+            let mut attempts = FuturesUnordered::new();
+            loop {
+                attempts.extend(waiting.next().map(|index| self.try_primary(index)));
+                tokio::select! {
+                    attempt = attempts.next() => match attempt {
+                        Some(Some(connection)) => return Ok(connection),
+                        Some(None) => {}
+                        None => break,
+                    },
+                    () = sleep(STAGGER), if waiting.len() > 0 => {}
                 }
             }
-            match read_only_host {
-                // Fall back to a read-only server, so that reads still work.
-                Some(index) if !self.target.must_write => {
-                    self.connect_to(&self.target.hosts[index], false).await
-                }
-                _ => Err(problem.unwrap_or(QueryError::Timeout)),
-            }
+            self.connect_to_standby().await.ok_or_else(|| self.failure())
         })
     }
 
+    /// Connects to a read-only server, so that reads still work, if one is known and no primary is.
+    pub(super) async fn connect_to_standby(&self) -> Option<PgConnection> {
+        let is_wanted = !self.target.must_write && self.find(&HostState::Primary).is_none();
+        let index = self.find(&HostState::Standby).filter(|_| is_wanted)?;
+        let connected = self.connect_to(&self.target.hosts[index], false).await;
+        connected.inspect_err(|error| self.record_error(index, error)).ok()
+    }
+
+    /// Returns the error for a caller who has got no connection. It names the latest error of each of several servers.
+    pub(super) fn failure(&self) -> QueryError {
+        let states = self.states.lock();
+        if states.len() == 1 {
+            return QueryError::Timeout;
+        }
+        let (mut errors, mut advice) = (Vec::new(), Vec::new());
+        for (host, state) in self.target.hosts.iter().zip(&*states) {
+            let (error, own_advice) = match state {
+                HostState::Unknown | HostState::Primary => ("no answer yet", None),
+                HostState::Standby => ("read-only", None),
+                HostState::Failed(error, advice) => (error.as_str(), *advice),
+            };
+            errors.push(format!("{}:{}: {error}", host.name, host.port));
+            advice.push(own_advice);
+        }
+        QueryError::Hosts(errors.join("; "), advice.into_iter().reduce(Option::and).flatten())
+    }
+
+    fn find(&self, state: &HostState) -> Option<usize> {
+        self.states.lock().iter().position(|it| it == state)
+    }
+
+    async fn try_primary(&self, index: usize) -> Option<PgConnection> {
+        let connected = self.connect_to(&self.target.hosts[index], true).await;
+        let connection = connected.inspect_err(|error| self.record_error(index, error)).ok()?;
+        let mut states = self.states.lock();
+        for former in states.iter_mut().filter(|it| **it == HostState::Primary) {
+            *former = HostState::Unknown;
+        }
+        states[index] = HostState::Primary;
+        Some(connection)
+    }
+
+    fn record_error(&self, index: usize, error: &QueryError) {
+        self.states.lock()[index] = match error {
+            QueryError::Connect(error) if is_read_only(error) => HostState::Standby,
+            _ => HostState::Failed(error.describe(), error.advice()),
+        };
+    }
+
     async fn connect_to(
+        &self,
+        host: &PostgresHost,
+        must_write: bool,
+    ) -> Result<PgConnection, QueryError> {
+        let connecting = Box::pin(self.negotiate(host, must_write));
+        timeout(self.target.connect_timeout, connecting).await.unwrap_or(Err(QueryError::Timeout))
+    }
+
+    /// Connects with TLS or without.
+    async fn negotiate(
         &self,
         host: &PostgresHost,
         must_write: bool,

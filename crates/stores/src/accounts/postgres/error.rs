@@ -39,6 +39,8 @@ pub(crate) enum QueryError {
     Rejected(Rejection),
     /// Connecting failed.
     Connect(Error),
+    /// None of several servers could be used. Holds the error of each, and advice unless one of them may recover.
+    Hosts(String, Option<&'static str>),
     /// The required TLS connection could not be established.
     Tls(PgTlsError),
     /// The database or the connection failed before anything was committed.
@@ -97,6 +99,7 @@ impl QueryError {
             Self::Unreadable => {
                 ErrorClass::Operator("use the newest version that has written to this database")
             }
+            Self::Hosts(_, advice) => advice.map_or(ErrorClass::Transient, ErrorClass::Operator),
             Self::Tls(problem) => classify_tls(problem),
             Self::Connect(error) | Self::Sql(error) => {
                 let is_connecting = matches!(self, Self::Connect(..));
@@ -126,6 +129,7 @@ impl QueryError {
             }
             Self::Rejected(_)
             | Self::Connect(..)
+            | Self::Hosts(..)
             | Self::Tls(_)
             | Self::CommitsStalled
             | Self::Timeout
@@ -166,6 +170,7 @@ impl QueryError {
             }
             Self::Fenced => "this cluster does not hold the database".into(),
             Self::Unreadable => "a stored result or protection cannot be decoded".into(),
+            Self::Hosts(errors, _) => errors.clone(),
             Self::Tls(problem) => problem.to_string(),
             Self::Connect(error) | Self::Sql(error) | Self::CommitUnknown(error) => {
                 hide(&describe(error), PASSWORDS.lock().iter().map(Secret::reveal))
@@ -302,7 +307,7 @@ impl Reachability {
             error!(error = reason, advice, times, "the database rejected a valid request");
         }
         match error {
-            QueryError::Connect(..) | QueryError::Tls(_) => {
+            QueryError::Connect(..) | QueryError::Hosts(..) | QueryError::Tls(_) => {
                 self.last_failed.store(true, Ordering::Relaxed);
                 Err(StoreError::NoDatabase)
             }

@@ -32,8 +32,6 @@ const CREATE_MIGRATIONS_TABLE: &str = "create schema if not exists serverv2; \
         checksum bytea not null, \
         execution_time bigint not null \
     )";
-/// Timeout for connecting.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for waiting for another node's migration and then running this node's.
 const MIGRATE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Multiplied by the checksum of the database's name, this gives the advisory lock key. Older nodes use the same key.
@@ -133,9 +131,7 @@ pub(super) async fn prepare(
     pool: &PgPool,
     expected: Option<[u8; 16]>,
 ) -> Result<[u8; 16], DatabaseError> {
-    let connected = timeout(CONNECT_TIMEOUT, pool.connector().connect()).await;
-    let connection =
-        connected.unwrap_or(Err(QueryError::Timeout)).map_err(|it| DatabaseError::connect(&it))?;
+    let connection = pool.connector().connect().await.map_err(|it| DatabaseError::connect(&it))?;
     let work = async {
         let client = &connection.client;
         let tables_error = |error| DatabaseError::tables(&QueryError::Sql(error));

@@ -8,12 +8,15 @@
 //!   respond may be dead or queued at a busy pooler; opening a new one shows which.
 //! * A caller that cannot open a new connection takes the next one that is returned, because a pooler or a full
 //!   database may allow fewer connections than the configured maximum.
+//! * An attempt to connect that takes longer than its caller waits goes on in the background, one at a time. Later callers
+//!   get its connection, so a distant server is reached within `connect_timeout`.
 //! * A connection with an unfinished statement or transaction is never reused. One with an unfinished commit still counts
 //!   (`commits.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
@@ -32,6 +35,8 @@ pub(crate) const CONNECTION_TIMEOUT: Duration = Duration::from_millis(2_500);
 const LIVENESS_TIMEOUT: Duration = Duration::from_millis(800);
 /// How long a caller waits for a new connection before it also accepts a returned one.
 const PREFER_NEW_FOR: Duration = Duration::from_millis(100);
+/// How long a caller waits for an unknown primary before it also accepts a standby.
+const PREFER_PRIMARY_FOR: Duration = Duration::from_secs(1);
 /// Delay between attempts to open a connection.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Maximum idle time of a connection. Other nodes may be waiting for its slot at a pooler.
@@ -60,10 +65,15 @@ pub(crate) struct PgPool {
     epoch: Option<String>,
     permits: Arc<Semaphore>,
     commits: Commits,
+    /// Held by the attempt to connect that goes on in the background.
+    late_attempt: Arc<Semaphore>,
     idle: Mutex<IdleConnections>,
     /// Notified when a connection is returned.
     returned: Notify,
 }
+
+/// An attempt to start a transaction on a new connection.
+type Attempt = BoxFuture<'static, Result<PgConnection, QueryError>>;
 
 struct IdleConnections {
     /// Idle connections, with the most recently used last.
@@ -88,6 +98,7 @@ impl PgPool {
             epoch,
             permits: Arc::new(Semaphore::new(connections_max as usize)),
             commits: Commits::new(connections_max as usize),
+            late_attempt: Arc::new(Semaphore::new(1)),
             idle: Mutex::new(IdleConnections {
                 connections: Vec::new(),
                 valid_from: Instant::now(),
@@ -135,23 +146,30 @@ impl PgPool {
         Box::pin(async move {
             let deadline = Instant::now() + CONNECTION_TIMEOUT;
             let permit = timeout_at(deadline, self.permits.clone().acquire_owned()).await;
-            let permit = permit.ok().and_then(Result::ok).ok_or(QueryError::Timeout)?;
+            let mut permit = Some(permit.ok().and_then(Result::ok).ok_or(QueryError::Timeout)?);
             let connection = match self.idle(deadline).await {
                 Some(connection) => connection,
-                None => self.new_or_returned(deadline).await?,
+                None => self.new_or_returned(deadline, &mut permit).await?,
             };
             if self.epoch.is_none() {
                 connection.client.batch_execute("set transaction read only").await?;
             }
-            let pooled = PooledConnection { connection, pool: self.clone(), _permit: permit };
-            Ok(PgTransaction {
-                pooled: Some(pooled),
-                is_in_flight: false,
-                is_broken: false,
-                commit_slot: None,
-                end_statement: "rollback",
-            })
+            Ok(self.transaction(connection, permit.ok_or(QueryError::Timeout)?))
         })
+    }
+
+    fn transaction(
+        self: &Arc<Self>,
+        connection: PgConnection,
+        permit: OwnedSemaphorePermit,
+    ) -> PgTransaction {
+        PgTransaction {
+            pooled: Some(PooledConnection { connection, pool: self.clone(), _permit: permit }),
+            is_in_flight: false,
+            is_broken: false,
+            commit_slot: None,
+            end_statement: "rollback",
+        }
     }
 
     /// Starts a transaction on an idle connection, or on a new one if that responds sooner.
@@ -196,19 +214,32 @@ impl PgPool {
     }
 
     async fn begin_on_new(&self) -> Result<PgConnection, QueryError> {
-        let connection = self.connector.connect().await?;
-        connection.client.batch_execute(BEGIN).await.map_err(QueryError::Connect)?;
-        Ok(connection)
+        begin_on(self.connector.connect().await?).await
     }
 
-    /// Starts a transaction on a new connection, or on one that is returned in the meantime.
-    async fn new_or_returned(&self, deadline: Instant) -> Result<PgConnection, QueryError> {
+    /// Starts a transaction on a new connection, or on one that is returned in the meantime. At the deadline, the attempt
+    /// that is under way takes the permit.
+    async fn new_or_returned(
+        self: &Arc<Self>,
+        deadline: Instant,
+        permit: &mut Option<OwnedSemaphorePermit>,
+    ) -> Result<PgConnection, QueryError> {
         let accept_returned_at = Instant::now() + PREFER_NEW_FOR;
-        let connect = |delay| async move {
-            sleep(delay).await;
-            self.begin_on_new().await
+        let connect = |delay| -> Attempt {
+            let pool = self.clone();
+            Box::pin(async move {
+                sleep(delay).await;
+                pool.begin_on_new().await
+            })
         };
-        let mut connecting = Box::pin(connect(Duration::ZERO));
+        let mut connecting = connect(Duration::ZERO);
+        let mut standby = Box::pin(
+            async {
+                sleep(PREFER_PRIMARY_FOR).await;
+                begin_on(self.connector.connect_to_standby().await?).await.ok()
+            }
+            .fuse(),
+        );
         let mut last_error = None;
         loop {
             let returned = async {
@@ -223,7 +254,7 @@ impl PgPool {
                         if let Some(connection) = self.idle(deadline).await {
                             return Ok(connection);
                         }
-                        connecting = Box::pin(connect(RETRY_DELAY));
+                        connecting = connect(RETRY_DELAY);
                     }
                     Err(error) => return Err(error),
                 },
@@ -232,9 +263,29 @@ impl PgPool {
                         return Ok(connection);
                     }
                 }
-                () = sleep_until(deadline) => return Err(last_error.unwrap_or(QueryError::Timeout)),
+                Some(connection) = &mut standby => {
+                    self.finish_later(connecting, None);
+                    return Ok(connection);
+                }
+                () = sleep_until(deadline) => {
+                    self.finish_later(connecting, permit.take());
+                    return Err(last_error.unwrap_or_else(|| self.connector.failure()));
+                }
             }
         }
+    }
+
+    /// Lets an attempt go on, unless another one does. Without a permit, it only finds out which server is the primary.
+    fn finish_later(self: &Arc<Self>, attempt: Attempt, permit: Option<OwnedSemaphorePermit>) {
+        let Ok(turn) = self.late_attempt.clone().try_acquire_owned() else { return };
+        let pool = self.clone();
+        tokio::spawn(async move {
+            let limit = pool.connector.timeout() + CONNECTION_TIMEOUT;
+            if let (Ok(Ok(connection)), Some(permit)) = (timeout(limit, attempt).await, permit) {
+                pool.transaction(connection, permit).end_read_only();
+            }
+            drop(turn);
+        });
     }
 
     /// Prevents all existing connections from being reused.
@@ -243,6 +294,11 @@ impl PgPool {
         idle.valid_from = Instant::now();
         idle.connections.clear();
     }
+}
+
+async fn begin_on(connection: PgConnection) -> Result<PgConnection, QueryError> {
+    connection.client.batch_execute(BEGIN).await.map_err(QueryError::Connect)?;
+    Ok(connection)
 }
 
 /// Outcome of the first statement on an idle connection.
