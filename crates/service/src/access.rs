@@ -50,7 +50,7 @@ impl Service {
         }
         check_still_valid(cluster, claims.token)?;
         let Some(blacklist) = &self.blacklist else { return Ok(claims) };
-        if !blacklist.contains(claims.token).await {
+        if !blacklist.contains(claims.token, &claims.jti).await {
             // The blacklist lookup may have been slow, so check again.
             return check_still_valid(cluster, claims.token).map(|()| claims);
         }

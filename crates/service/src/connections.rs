@@ -115,7 +115,7 @@ impl Service {
     /// Rechecks the token of a socket that is now in the session table. If the check fails, disconnects the socket and
     /// returns `false`.
     fn recheck_token(&self, socket: &Arc<dyn Socket>) -> bool {
-        let Some(token) = socket.token else { return true };
+        let Some(token) = &socket.token else { return true };
         match access::check_still_valid(&self.cluster, token.id) {
             Ok(()) => return true,
             Err(TokenRejection::Stale) => socket.disconnect(DisconnectReason::Isolated),
@@ -192,7 +192,8 @@ impl Service {
             let current = machine.session(&socket.session).map_or(&socket.id, |it| it.socket);
             machine.has_witnesses().then(|| current.clone())
         });
-        let token = socket.token.filter(|_| known.value.is_some() && socket.secret.is_none());
+        let token =
+            socket.token.as_ref().filter(|_| known.value.is_some() && socket.secret.is_none());
         OpenSession {
             session: socket.session.clone(),
             socket: socket.id.clone(),

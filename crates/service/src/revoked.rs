@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info};
 
 use crate::sessions::LocalSessions;
-use crate::sockets::DisconnectReason;
+use crate::sockets::{DisconnectReason, HeldToken};
 
 /// Interval between the starts of two scans of all tokens.
 const SCAN_INTERVAL: Duration = Duration::from_secs(3);
@@ -37,13 +37,10 @@ pub(crate) async fn watch(
         let next = Instant::now() + SCAN_INTERVAL;
         let sockets = sessions.with_token(|_| true);
         // Several sockets may use the same token.
-        let tokens: BTreeMap<TokenId, u64> = sockets
-            .iter()
-            .filter_map(|socket| socket.token)
-            .map(|it| (it.id, it.expires_ms))
-            .collect();
+        let held = sockets.iter().filter_map(|socket| socket.token.clone());
+        let tokens: BTreeMap<TokenId, HeldToken> = held.map(|it| (it.id, it)).collect();
         drop(sockets);
-        let all: Vec<TokenId> = tokens.keys().copied().collect();
+        let all: Vec<_> = tokens.values().map(|it| (it.id, &*it.jti)).collect();
         for page in all.chunks(PAGE) {
             let revoked = match blacklist.filter_revoked(page).await {
                 Ok(revoked) => revoked,
@@ -56,7 +53,7 @@ pub(crate) async fn watch(
             for token in &revoked {
                 dismiss(&sessions, *token);
             }
-            let expires = |token| tokens.get(&token).copied().unwrap_or_default();
+            let expires = |token| tokens.get(&token).map_or(0, |it| it.expires_ms);
             join_all(
                 revoked
                     .into_iter()

@@ -184,7 +184,8 @@ impl LocalSessions {
     /// Returns all sockets on this node that authenticated with a token that matches the predicate.
     pub(crate) fn with_token(&self, matches: impl Fn(TokenId) -> bool) -> Vec<Arc<dyn Socket>> {
         let tables = self.tables.read();
-        let has_match = |socket: &Client| socket.token.is_some_and(|held| matches(held.id));
+        let has_match =
+            |socket: &Client| socket.token.as_ref().is_some_and(|held| matches(held.id));
         tables.sockets.values().filter(|socket| has_match(socket)).cloned().collect()
     }
 

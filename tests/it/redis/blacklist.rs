@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hyper::Method;
+use serde_json::json;
 
 use super::redis_cluster::RedisDeployment;
 use crate::harness::cluster::TestCluster;
@@ -128,6 +129,31 @@ async fn external_revocation_disconnects_sockets_with_redis_cluster() {
     revoke(&redis, &ann.access);
     assert_disconnected_by_server(&clients.0).await;
     clients.1.settle().await;
+}
+
+#[tokio::test]
+async fn token_of_another_service_is_revoked_under_its_own_jti() {
+    let redis = Redis::start().await;
+    let server = require_tokens(Options::default()).env("REDIS_URL", redis.url()).start().await;
+    let ann = GuestTokens::create(&server).await;
+    let [unused, connected, logged_out] = [1, 2, 3].map(|number| {
+        let jti = format!("2f1c9d3e-0000-4000-8000-00000000000{number}");
+        jwt::signed(
+            jwt::SECRET,
+            &json!({"playerId": ann.id, "jti": jti, "exp": jwt::now() + 3_600}),
+        )
+    });
+    revoke(&redis, &unused);
+    assert_eq!(verify(&unused, &server).await, 401);
+
+    let client = ann.builder(&server).token(&connected).open().await;
+    client.settle().await;
+    revoke(&redis, &connected);
+    assert_disconnected_by_server(&client).await;
+
+    let logout = request_with_token(&logged_out, &server, Method::POST, "/api/v1/auth/logout");
+    assert_eq!(logout.send().await.status, 200);
+    wait_until_revoked(&redis, &logged_out).await;
 }
 
 #[tokio::test]

@@ -166,7 +166,7 @@ impl Gateway {
                 return Err(HandshakeError::TokenMismatch);
             }
             let expires_ms = random::wall_ms().saturating_add(claims.remaining_ms);
-            Some(HeldToken { id: claims.token, expires_ms })
+            Some(HeldToken { id: claims.token, jti: claims.jti, expires_ms })
         } else {
             None
         };

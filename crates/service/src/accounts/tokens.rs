@@ -98,7 +98,8 @@ impl Service {
         )?;
         if let Some(blacklist) = self.blacklist.clone() {
             // Do not wait for Redis. A failed write is retried later.
-            tokio::spawn(async move { blacklist.write(token, remaining_ms).await });
+            let jti = claims.jti.clone();
+            tokio::spawn(async move { blacklist.write(&jti, remaining_ms).await });
         }
         if !self.cluster.applied_everywhere(index, LOGOUT_TIMEOUT).await {
             tracing::debug!(raft.index = index, "some nodes did not confirm a logout in time");

@@ -96,7 +96,7 @@ impl Dispatcher {
         let held = self.sessions.with_token(|_| true);
         let revoked = self.cluster.read(|machine, records| {
             let revoked = |it: &Arc<dyn Socket>| {
-                it.token.is_some_and(|held| machine.is_revoked(records, held.id))
+                it.token.as_ref().is_some_and(|held| machine.is_revoked(records, held.id))
             };
             held.into_iter().filter(revoked).collect::<Vec<_>>()
         });

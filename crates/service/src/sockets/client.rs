@@ -72,10 +72,12 @@ pub(crate) struct KnownBattles {
 }
 
 /// The token with which a player authenticated.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct HeldToken {
     /// The token's ID.
     pub id: TokenId,
+    /// The ID by which other services know it.
+    pub jti: Arc<str>,
     /// Its expiry, in milliseconds since the Unix epoch.
     pub expires_ms: u64,
 }

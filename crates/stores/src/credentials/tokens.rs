@@ -3,7 +3,9 @@
 //!
 //! The algorithm is always HS256, regardless of a token's header. Unlike in the Node server, refresh tokens and access
 //! tokens are not interchangeable. Other services may sign tokens with the same secret. If such a token has no id in
-//! this server's format, it is identified by a hash of its text.
+//! this server's format, it is identified by a hash of its text, except in Redis.
+
+use std::sync::Arc;
 
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
 use serde::{Deserialize, Serialize};
@@ -41,6 +43,8 @@ pub struct Claims {
     pub player: PlayerId,
     /// Token id.
     pub token: TokenId,
+    /// The claim `jti`, by which other services know the token. Without that claim, the token id.
+    pub jti: Arc<str>,
     /// Time of issue in seconds since the Unix epoch, or 0 if the token has none.
     pub issued_s: u64,
     /// Remaining lifetime, in milliseconds.
@@ -71,7 +75,9 @@ struct RawClaims {
     /// Any value is accepted, because other services may sign tokens too.
     #[serde(default)]
     iat: serde_json::Value,
-    exp: u64,
+    /// Times may have fractions (RFC 7519, section 2).
+    exp: f64,
+    nbf: Option<f64>,
     #[serde(default)]
     is_registered: bool,
     email: Option<String>,
@@ -110,9 +116,9 @@ impl TokenKeys {
             DecodingKey::from_secret(secret.reveal().as_bytes()).expect(NOT_EMPTY)
         };
         let mut validation = Validation::new(Algorithm::HS256);
-        // Expiry is checked below, against a time that tests can control. Other standard claims are irrelevant here.
+        // Times are checked below, against a clock that tests can control. The library refuses a token that names an
+        // audience, because this server is none (RFC 7519, section 4.1.3).
         validation.validate_exp = false;
-        validation.validate_aud = false;
         validation.required_spec_claims.clear();
         Self {
             signing: EncodingKey::from_secret(secret.reveal().as_bytes()).expect(NOT_EMPTY),
@@ -160,15 +166,18 @@ impl TokenKeys {
         }
         let decode_with = |key| decode::<RawClaims>(text, key, &self.validation).ok();
         let read = self.accepted.iter().find_map(decode_with).ok_or(InvalidToken)?.claims;
-        let expires_ms = read.exp.saturating_mul(1_000);
-        if expires_ms <= now_ms || read.kind.as_deref() != kind {
+        let ms = |seconds: f64| (seconds * 1_000.0) as u64;
+        let (starts_ms, expires_ms) = (read.nbf.map_or(0, ms), ms(read.exp));
+        if !(starts_ms..expires_ms).contains(&now_ms) || read.kind.as_deref() != kind {
             return Err(InvalidToken);
         }
-        let id = read.jti.and_then(|jti| jti.parse().ok());
+        let id = read.jti.as_ref().and_then(|jti| jti.parse().ok());
+        let token: TokenId = id.unwrap_or_else(|| id_from_hash(text));
         Ok(Claims {
             player: read.player_id.parse().map_err(|_| InvalidToken)?,
-            token: id.unwrap_or_else(|| id_from_hash(text)),
-            issued_s: read.iat.as_u64().unwrap_or_default(),
+            token,
+            jti: read.jti.as_deref().unwrap_or_else(|| token.as_str()).into(),
+            issued_s: read.iat.as_f64().unwrap_or_default() as u64,
             remaining_ms: expires_ms - now_ms,
             registered: read.is_registered,
             email: read.email,

@@ -72,15 +72,15 @@ impl Blacklist {
         Arc::new(Self { redis, cache: Mutex::default(), write_failed: AtomicBool::new(false) })
     }
 
-    /// Returns whether the token is blacklisted in Redis. Returns `false` while Redis is down.
-    pub async fn contains(&self, token: TokenId) -> bool {
+    /// Returns whether the token with this id and `jti` is blacklisted in Redis. Returns `false` while Redis is down.
+    pub async fn contains(&self, token: TokenId, jti: &str) -> bool {
         let now = Instant::now();
         if let Some((at, revoked)) = self.cache.lock().get(&token).copied()
             && now.duration_since(at) < CACHE_TTL
         {
             return revoked;
         }
-        let key = keys::revoked(self.redis.prefix(), &token);
+        let key = keys::revoked(self.redis.prefix(), jti);
         match self.redis.call_idempotent(Operation::Blacklist, cmd("EXISTS").arg(key)).await {
             Ok(revoked) => {
                 self.cache_result(token, now, revoked);
@@ -93,14 +93,17 @@ impl Blacklist {
         }
     }
 
-    /// Returns those of at most [`PAGE`] tokens that are blacklisted. On a standalone server, one command checks them
+    /// Returns those of at most [`PAGE`] tokens, each with its `jti`, that are blacklisted. On a standalone server, one command checks them
     /// all, and they are looked up individually only if it finds any.
-    pub async fn filter_revoked(&self, page: &[TokenId]) -> Result<Vec<TokenId>, RedisError> {
-        let key = |token| keys::revoked(self.redis.prefix(), token);
+    pub async fn filter_revoked(
+        &self,
+        page: &[(TokenId, &str)],
+    ) -> Result<Vec<TokenId>, RedisError> {
+        let key = |jti: &str| keys::revoked(self.redis.prefix(), jti);
         if !self.redis.is_cluster() {
             let mut all = cmd("EXISTS");
-            for token in page {
-                all.arg(key(token));
+            for (_, jti) in page {
+                all.arg(key(jti));
             }
             let count: usize = self.redis.call(Operation::Blacklist, &all).await?;
             if count == 0 {
@@ -109,11 +112,13 @@ impl Blacklist {
         }
         let mut revoked = Vec::new();
         for chunk in page.chunks(LOOKUP_CONCURRENCY) {
-            let lookups = chunk.iter().map(|token| async move {
-                let mut command = cmd("EXISTS");
-                let lookup = self.redis.call(Operation::Blacklist, command.arg(key(token)));
-                Ok((*token, lookup.await?))
-            });
+            let lookups = Vec::from_iter(chunk.iter().map(|&(token, jti)| {
+                let key = key(jti);
+                async move {
+                    let mut command = cmd("EXISTS");
+                    Ok((token, self.redis.call(Operation::Blacklist, command.arg(key)).await?))
+                }
+            }));
             let results: Vec<(TokenId, bool)> = try_join_all(lookups).await?;
             revoked
                 .extend(results.into_iter().filter(|(_, exists)| *exists).map(|(token, _)| token));
@@ -132,9 +137,9 @@ impl Blacklist {
         cache.insert(token, (now, revoked));
     }
 
-    /// Blacklists one of this cluster's tokens for the rest of its lifetime.
-    pub async fn write(&self, token: TokenId, remaining_ms: u64) {
-        if let Err(error) = self.write_batch(&[(token, remaining_ms)]).await {
+    /// Blacklists a token for the rest of its lifetime.
+    pub async fn write(&self, jti: &str, remaining_ms: u64) {
+        if let Err(error) = self.write_batch(&[(jti, remaining_ms)]).await {
             debug!(%error, "failed to write a revocation to Redis; will retry");
             self.write_failed.store(true, Ordering::Relaxed);
         }
@@ -193,16 +198,16 @@ impl Blacklist {
             let Some((last, _)) = page.value.last() else { return Ok(count) };
             (after, count) = (Some(*last), count + page.value.len());
             let now = cluster.log_time();
-            let remaining: Vec<(TokenId, u64)> =
-                page.value.iter().map(|(token, end)| (*token, end.ms_since(now))).collect();
+            let remaining: Vec<(&str, u64)> =
+                page.value.iter().map(|(token, end)| (token.as_str(), end.ms_since(now))).collect();
             self.write_batch(&remaining).await?;
             sleep(BATCH_DELAY).await;
         }
     }
 
     /// Writes tokens with their remaining lifetimes in milliseconds. Skips those that have expired.
-    async fn write_batch(&self, tokens: &[(TokenId, u64)]) -> Result<(), RedisError> {
-        let live: Vec<(TokenId, u64)> =
+    async fn write_batch(&self, tokens: &[(&str, u64)]) -> Result<(), RedisError> {
+        let live: Vec<(&str, u64)> =
             tokens.iter().copied().filter(|(_, remaining_ms)| *remaining_ms > 0).collect();
         if live.is_empty() {
             return Ok(());
@@ -216,7 +221,7 @@ impl Blacklist {
         }
         command.arg(now_ms);
         for (token, remaining_ms) in live {
-            command.arg(token.as_str()).arg(now_ms.saturating_add(remaining_ms));
+            command.arg(token).arg(now_ms.saturating_add(remaining_ms));
             command.arg(remaining_ms.min(TTL_MS_MAX));
         }
         self.redis.call(Operation::Blacklist, &command).await

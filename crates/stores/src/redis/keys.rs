@@ -1,6 +1,6 @@
 //! Names of all Redis keys and channels. None is defined elsewhere.
 
-use serverv2_machine::{FamilyId, PlayerId, RoomId, TokenId};
+use serverv2_machine::{FamilyId, PlayerId, RoomId};
 
 /// Set of all instance IDs.
 pub fn instances(prefix: &str) -> String {
@@ -13,8 +13,8 @@ pub fn instance(prefix: &str, id: &str) -> String {
 }
 
 /// Hash for a revoked token. Expires with the token.
-pub(crate) fn revoked(prefix: &str, token: &TokenId) -> String {
-    format!("{prefix}auth:blacklist:{token}")
+pub(crate) fn revoked(prefix: &str, jti: &str) -> String {
+    format!("{prefix}auth:blacklist:{jti}")
 }
 
 /// Private channel on which the nodes of one cluster exchange socket notices.

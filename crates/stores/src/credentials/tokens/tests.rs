@@ -121,6 +121,16 @@ fn node_server_token_is_accepted_until_it_expires() {
 }
 
 #[test]
+fn token_is_valid_from_nbf_until_exp_which_may_have_fractions() {
+    let now_s = NOW_MS / 1_000;
+    let at = |seconds: f64| now_s as f64 + seconds;
+    let claims = json!({"playerId": PLAYER, "iat": at(0.5), "nbf": at(1.5), "exp": at(2.5)});
+    let text = token("secret", &hs256(), &claims);
+    let issued = |ms| keys("secret").access(&text, NOW_MS + ms).ok().map(|it| it.issued_s);
+    assert_eq!([1_499, 1_500, 2_499, 2_500].map(issued), [None, Some(now_s), Some(now_s), None]);
+}
+
+#[test]
 fn other_algorithms_and_secrets_are_rejected() {
     let keys = keys("secret");
     for alg in [
@@ -161,6 +171,9 @@ fn token_with_missing_or_invalid_claims_is_rejected() {
         changed("exp", json!("9999999999")),
         changed("exp", json!(-1)),
         changed("exp", json!(0)),
+        changed("nbf", json!("0")),
+        changed("aud", json!("others")),
+        changed("aud", json!(["some", "others"])),
         changed("type", json!("refresh")),
         changed("type", json!("access")),
         changed("type", json!(["refresh"])),
@@ -176,7 +189,6 @@ fn token_with_missing_or_invalid_claims_is_rejected() {
     assert_eq!(keys.refresh(&text, NOW_MS), Err(InvalidToken));
     // Extra claims, missing optional claims and the maximum expiry are accepted.
     for claims in [
-        changed("aud", json!("others")),
         changed("iss", json!(["others"])),
         changed("exp", json!(u64::MAX)),
         without("isRegistered"),
