@@ -128,6 +128,16 @@ test('an emitter reaches all, one player and one room, with bytes, and nothing t
   assert.deepEqual(await Promise.all(pair.map(it => it.hears('gift'))), ['room', 'room'])
 })
 
+test('a broadcast can name a thousand rooms', async () => {
+  const [ann, bob] = [await player(cluster.nodes[0]), await player(cluster.nodes[0])]
+  const others = Array.from({ length: 1000 }, (_, at) => `player:${String(at).padStart(21, 'x')}`)
+  emitter.to([...others, ann.id]).emit('gift', 'to Ann')
+  emitter.except([...others, ann.id]).emit('gift', 'not to Ann')
+  emitter.emit('gift', 'end')
+  await until('the end', () => [ann, bob].every(({ heard }) => heard.at(-1)?.[1] === 'end'))
+  assert.deepEqual([ann, bob].map(({ heard }) => heard.map(([, text]) => text)), [['to Ann', 'end'], ['not to Ann', 'end']])
+})
+
 test('two Node servers and three nodes hear each other, each once', async () => {
   const players = await Promise.all(cluster.nodes.map(player))
   const room = `player:${players[0].id}`

@@ -11,7 +11,6 @@ use super::{LimitRow, bytes, count};
 pub(super) fn rows() -> Vec<LimitRow> {
     vec![
         ("Nesting depth of a Node server's broadcast", count(node::NESTED_MAX), "5", "it is dropped and counted"),
-        ("Rooms in a Node server's broadcast", count(node::ROOMS_MAX), "one", "it is dropped and counted"),
         ("Concurrent HAProxy agent checks", count(agent::CHECKS_MAX), "one per HAProxy", "the connection is closed"),
         ("Data read from an agent check", bytes(agent::DISCARD_BYTES_MAX), "one line, or nothing", "the connection is closed"),
         ("Concurrent operator commands", count(control::CLIENTS_MAX), "one", "it waits"),

@@ -172,7 +172,6 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "node_with_full_dedup_window_is_rejected",
     ),
     ("Nesting depth of a Node server's broadcast", "broadcast_nested_too_deeply_is_rejected"),
-    ("Rooms in a Node server's broadcast", "broadcast_with_too_many_rooms_is_rejected"),
     ("Concurrent HAProxy agent checks", "idle_connections_release_permits_after_timeout"),
     ("Data read from an agent check", "client_input_is_discarded_and_line_is_sent"),
     ("Concurrent operator commands", "client_over_the_limit_waits_until_another_disconnects"),

@@ -233,17 +233,19 @@ impl LocalDelivery {
 
     /// Returns the sockets in any of `rooms`, without duplicates.
     fn in_rooms(&self, rooms: &[Room]) -> Vec<Arc<dyn Socket>> {
-        let mut found = Vec::new();
+        let (mut found, mut players) = (Vec::new(), HashSet::new());
         for room in rooms {
-            match room {
-                Room::Player(id) => found.extend(self.player_sockets(PlayerId(*id))),
-                Room::Room(id) => found.extend(self.room_sockets(RoomId(*id))),
-                Room::Either(id) => {
-                    found.extend(self.player_sockets(PlayerId(*id)));
-                    found.extend(self.room_sockets(RoomId(*id)));
-                }
-                Room::Unknown => {}
+            if let Room::Player(id) | Room::Either(id) = room {
+                players.insert(PlayerId(*id));
             }
+            if let Room::Room(id) | Room::Either(id) = room {
+                found.extend(self.room_sockets(RoomId(*id)));
+            }
+        }
+        // One pass over the sockets, because a broadcast can name thousands of players.
+        if !players.is_empty() {
+            let all = self.sessions.all_current().into_iter();
+            found.extend(all.filter(|socket| players.contains(&socket.session.player)));
         }
         let mut seen = HashSet::new();
         found.retain(|socket| seen.insert(socket.id.clone()));

@@ -19,8 +19,6 @@ const NAMESPACE: &str = "/";
 pub const NESTED_MAX: usize = 31;
 /// `NESTED_MAX` in the decoder's units, which count each level twice, plus the innermost value.
 const DEPTH_MAX: usize = 2 * NESTED_MAX + 2;
-/// Maximum number of rooms in a broadcast.
-pub const ROOMS_MAX: usize = 64;
 
 /// A broadcast from a Node.js process.
 #[derive(Clone, Debug, PartialEq)]
@@ -80,10 +78,7 @@ impl NodeJsBroadcast {
         let (event, arguments) = data.split_first()?;
         let rooms = |name| match field(&options, name) {
             None | Some(Value::Nil) => Some(Vec::new()),
-            Some(rooms) => {
-                let rooms = rooms.as_array().filter(|rooms| rooms.len() <= ROOMS_MAX)?;
-                Some(rooms.iter().map(Room::from_value).collect())
-            }
+            Some(rooms) => Some(rooms.as_array()?.iter().map(Room::from_value).collect()),
         };
         Some(Self {
             uid,
@@ -176,19 +171,6 @@ mod tests {
             assert_eq!(parse_room(unknown), Room::Unknown, "{unknown}");
         }
         assert_eq!(Room::from_value(&Value::from(7)), Room::Unknown);
-    }
-
-    #[test]
-    fn broadcast_with_too_many_rooms_is_rejected() {
-        let decode_with = |rooms: usize| {
-            let mut value = rmpv::decode::read_value(&mut &captured()[..]).unwrap();
-            let Value::Array(parts) = &mut value else { panic!("expected an array") };
-            parts[2] = Value::Map(vec![("rooms".into(), Value::Array(vec!["x".into(); rooms]))]);
-            let mut bytes = Vec::new();
-            rmpv::encode::write_value(&mut bytes, &value).unwrap();
-            NodeJsBroadcast::decode(&bytes).map(|read| read.rooms.len())
-        };
-        assert_eq!([decode_with(ROOMS_MAX), decode_with(ROOMS_MAX + 1)], [Some(ROOMS_MAX), None]);
     }
 
     #[test]
