@@ -269,7 +269,8 @@ async fn agent_check_reports_free_capacity_draining_and_down() {
     assert!(status.success());
     cluster.nodes[1].kill9();
     let third_reply = || agent(third);
-    eventually("a node without a majority", third_reply, |reply| reply == "down#unhealthy\n").await;
+    eventually("a node without a majority", third_reply, |reply| reply == "down #unhealthy\n")
+        .await;
     cluster.restart_dead().await;
     eventually("an idle node", || agent(first), idle).await;
 }

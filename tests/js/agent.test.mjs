@@ -88,6 +88,13 @@ test('a request whose cookie names a dead node goes to another without waiting f
   assert.deepEqual({ status: answer.status, retried, isRedispatched: redispatched > 0 }, { status: 200, retried: 0, isRedispatched: true })
 })
 
+test('a node without a majority is down by what its agent says alone, until it has one again', async () => {
+  await Promise.all(cluster.nodes.slice(1).map(node => node.kill()))
+  await seen('a node that is down', one => one.status.startsWith('DOWN'))
+  await Promise.all(cluster.nodes.slice(1).map(node => node.start()))
+  await seen('the node is back', one => !one.status.startsWith('DOWN') && one.weight > 0)
+})
+
 test('a dead node gets nobody', async () => {
   await balancer.stop()
   balancer = await startBalancer(cluster.nodes)

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | serving | `ready up 75%` | uses 75 % of the node's `weight` |
 //! | full | `ready up 0%` | sends no new clients |
-//! | starting, or without a quorum for longer than an election | `down#unhealthy` | sends no traffic |
+//! | starting, or without a quorum for longer than an election | `down #unhealthy` | sends no traffic |
 //! | stopping or removed | `drain` | sends no new clients, and keeps existing connections |
 //!
 //! HAProxy keeps each state until it is overridden, so the line always has all keywords: `ready` cancels `drain`, and
@@ -36,7 +36,8 @@ pub fn line(condition: Option<NodeCondition>) -> String {
     match condition {
         Some(it) if it.health == Health::Healthy => format!("ready up {}%\n", it.spare_percent()),
         Some(it) if it.health == Health::Stopping => "drain\n".to_owned(),
-        Some(_) | None => format!("down#{}\n", Health::Unhealthy.name()),
+        // HAProxy ends a word only at a blank or a comma.
+        Some(_) | None => format!("down #{}\n", Health::Unhealthy.name()),
     }
 }
 
@@ -93,9 +94,9 @@ mod tests {
             (Some(healthy_node(25, 0.0)), "ready up 75%\n"),
             (Some(healthy_node(25, 90.0)), "ready up 10%\n"),
             (Some(healthy_node(100, 0.0)), "ready up 0%\n"),
-            (Some(with_health(Health::Unhealthy)), "down#unhealthy\n"),
+            (Some(with_health(Health::Unhealthy)), "down #unhealthy\n"),
             (Some(with_health(Health::Stopping)), "drain\n"),
-            (None, "down#unhealthy\n"),
+            (None, "down #unhealthy\n"),
         ] {
             assert_eq!(line(condition), response, "{condition:?}");
         }
@@ -144,7 +145,7 @@ mod tests {
         let serving = tokio::spawn(serve(listener, || line(None)));
         let mut stream = TcpStream::connect(address).await.unwrap();
         stream.write_all(b"node-1\n").await.unwrap();
-        assert_eq!(response(&mut stream).await, "down#unhealthy\n");
+        assert_eq!(response(&mut stream).await, "down #unhealthy\n");
         serving.abort();
     }
 }
