@@ -55,6 +55,19 @@ async fn cluster_works_through_pgbouncer_in_both_modes() {
 }
 
 #[tokio::test]
+async fn one_session_for_each_node_is_enough() {
+    let database = Database::empty().await;
+    let pooler = PgBouncer::in_front_of(&database, "default_pool_size = 3").await;
+    let max = |options: Options| options.env("DATABASE_CONNECTIONS_MAX", "1");
+    let pooled = pooler.database(&database);
+    let cluster = TestCluster::start_with(|_, options| max(pooled.configure(options))).await;
+    let batches = cluster.nodes.iter().map(create_concurrently);
+    for response in futures::future::join_all(batches).await.into_iter().flatten() {
+        assert_eq!(response.status, StatusCode::OK, "{response:?}");
+    }
+}
+
+#[tokio::test]
 async fn node_works_under_a_low_connection_limit() {
     let database = Database::fresh().await;
     let name = database.sql("select current_database()");
