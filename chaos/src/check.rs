@@ -186,7 +186,7 @@ checks! {
     "I13" i13_idempotent always "a repeated request gets the original reply and is applied once"
         ["kill-leader", "kill-all", "rolling-restart"];
     "I14" i14_alive always "a healed cluster serves promptly; no request hangs; nothing panics or grows without bound"
-        ["slow-link", "narrow-link", "slow-fsync", "rolling-restart", "flapping", "membership", "no-calls-out"];
+        ["slow-link", "narrow-link", "slow-fsync", "rolling-restart", "flapping", "membership", "no-calls-out", "failed-transfer"];
     "I15" i15_deterministic multi_node "all nodes produce the same result for each entry"
         ["kill-any", "power-cut-one", "torn-record", "rolling-restart", "bit-flip"];
     "I16" i16_single_node single_node "a single node loses no acknowledged writes"

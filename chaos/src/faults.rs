@@ -252,6 +252,8 @@ faults! {
         "the rules processes of a battle's owner run for only 15 ms in every 750 ms";
     SlowDrain "slow-drain" Nodes [Peers Games] [SlowRules] owner::drain_while_slow()
         "a battle's owner gets SIGTERM while its rules processes are that slow";
+    FailedTransfer "failed-transfer" Network [Peers Proxies] [Partition] network::fail_transfer()
+        "the leader transfers its leadership while no follower can call its peers";
 }
 
 impl Kind {

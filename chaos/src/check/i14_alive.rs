@@ -59,6 +59,9 @@ fn check_observations(evidence: &Evidence, findings: &mut Findings) {
             "no-orderly-stop" | "goes-on-without-a-disk" | "refuses-without-a-reason" => {
                 findings.add_violation(at, format!("{}: {item}: {answer}", observation.kind));
             }
+            "transfer-not-taken-back" if !follows_overlap(evidence, at) => {
+                findings.add_violation(at, format!("{}: {item}: {answer}", observation.kind));
+            }
             "converged" | "converged-again" => {
                 findings.count_item();
                 if answer.parse::<f64>().is_ok_and(|took| took > CONVERGED_SECONDS) {
@@ -77,6 +80,13 @@ fn check_observations(evidence: &Evidence, findings: &mut Findings) {
             _ => {}
         }
     }
+}
+
+/// Whether the node or network fault that lasts at this time has overlapped with another.
+fn follows_overlap(evidence: &Evidence, at: Nanos) -> bool {
+    let faults = || evidence.faults.iter().filter(|it| it.is_node_fault() && it.begins <= at);
+    let since = faults().filter(|it| it.ends >= at).map(|it| it.begins).min().unwrap_or(at);
+    faults().filter(|it| it.ends >= since).count() > 1
 }
 
 fn check_panics(evidence: &Evidence, findings: &mut Findings) {

@@ -40,9 +40,19 @@ impl Cluster {
         index: usize,
         args: &[&str],
     ) -> Result<Vec<u8>, HarnessError> {
+        self.command_within(COMMAND_SECONDS, index, args).await
+    }
+
+    /// Like [`Self::command`], with this value of `--timeout`.
+    pub(crate) async fn command_within(
+        &self,
+        seconds: &str,
+        index: usize,
+        args: &[&str],
+    ) -> Result<Vec<u8>, HarnessError> {
         let dir = self.node(index).await.dir().to_owned();
         let mut command = tokio::process::Command::new(&self.spec.binary);
-        command.args(args).args(["--timeout", COMMAND_SECONDS, "--data-dir"]).arg(dir);
+        command.args(args).args(["--timeout", seconds, "--data-dir"]).arg(dir);
         command.env_clear().stdin(Stdio::null()).kill_on_drop(true);
         let operation = format!("serverv2 {}, on node {}", args.join(" "), self.id(index));
         let output = tokio::time::timeout(COMMAND_TIMEOUT, command.output()).await;

@@ -6,6 +6,7 @@ use super::injection::wait_until;
 use super::{FaultOutcome, Injection};
 use crate::cluster::links::{Endpoint, Link, LinkCondition, both_directions};
 use crate::error::HarnessError;
+use crate::record::RaftStatus;
 
 const HEALTHY: LinkCondition = LinkCondition {
     blocked: false,
@@ -29,6 +30,9 @@ pub(super) const LOSSY: LinkCondition = LinkCondition { loss_percent: 20, ..HEAL
 const FLAP_INTERVAL: Duration = Duration::from_millis(200);
 /// Longest wait for a message between followers, which only some battles need.
 const RELAY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time that a leader has for taking back a failed transfer.
+const TAKE_BACK_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Selects the links that a fault affects.
 #[derive(Clone, Copy, Debug)]
@@ -107,6 +111,35 @@ pub(super) async fn break_relay(
     injection.hold().await;
     network.heal(links.iter().copied());
     Ok(FaultOutcome::installed_if(was_affected, "there was no traffic on these links"))
+}
+
+/// Has the leader transfer its leadership while no follower can ask for votes. The links are healed only once it leads
+/// in a new term, or has had the time for that.
+pub(super) async fn fail_transfer(
+    injection: &mut Injection<'_>,
+) -> Result<FaultOutcome, HarnessError> {
+    let cluster = injection.cluster;
+    let Some(leader) = injection.leader().await else {
+        return Ok(FaultOutcome::skipped("there is no leader"));
+    };
+    let followers = cluster.all().into_iter().filter(|it| *it != leader);
+    let links: Vec<Link> = followers.flat_map(|it| outbound_links(injection, it)).collect();
+    injection.record_start(&cluster.all());
+    let term = cluster.status(leader).await.map(|it| it.term);
+    cluster.links.set(links.iter().copied(), NO_CALLS);
+    let answer = cluster.command_within("1", leader, &["cluster", "transfer-leader"]).await;
+    let has_failed = answer.is_err_and(|it| it.to_string().contains("(UNKNOWN)"));
+    let leads_again = async {
+        let leads = |it: RaftStatus| it.leader == Some(cluster.id(leader)) && Some(it.term) > term;
+        while !cluster.status(leader).await.is_some_and(leads) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    if has_failed && tokio::time::timeout(TAKE_BACK_TIMEOUT, leads_again).await.is_err() {
+        injection.record_observation("transfer-not-taken-back", &"the cluster refuses writes");
+    }
+    cluster.links.heal(links);
+    Ok(FaultOutcome::installed_if(has_failed, "no transfer has failed"))
 }
 
 /// Disconnects a container from its network, then reconnects it.

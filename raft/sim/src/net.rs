@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 
@@ -31,19 +32,32 @@ fn number(name: &str) -> u64 {
     name.trim_start_matches("node").parse().unwrap_or_default()
 }
 
-/// The directed links that are partitioned. Shared with the fault injector.
+/// The directed links that are partitioned, and the node that alone can call others. Shared with the fault injector.
 #[derive(Clone, Default)]
-pub(crate) struct Partitions(Arc<Mutex<BTreeSet<(u64, u64)>>>);
+pub(crate) struct Partitions {
+    links: Arc<Mutex<BTreeSet<(u64, u64)>>>,
+    /// Zero for none.
+    sole_caller: Arc<AtomicU64>,
+}
 
 impl Partitions {
     /// Replaces the set of partitioned links.
     pub(crate) fn set(&self, partitions: BTreeSet<(u64, u64)>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = partitions;
+        *self.links.lock().unwrap_or_else(PoisonError::into_inner) = partitions;
     }
 
     fn between(&self, a: u64, b: u64) -> bool {
-        let partitions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let partitions = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         partitions.contains(&(a, b)) || partitions.contains(&(b, a))
+    }
+
+    /// Makes a firewall reset the connections that all other nodes open. They still answer calls.
+    pub(crate) fn set_sole_caller(&self, node: Option<u64>) {
+        self.sole_caller.store(node.unwrap_or(0), Ordering::Relaxed);
+    }
+
+    fn may_call(&self, node: u64) -> bool {
+        [0, node].contains(&self.sole_caller.load(Ordering::Relaxed))
     }
 }
 
@@ -60,7 +74,8 @@ impl Net for SimNet {
             match TcpStream::connect(address).await {
                 Ok(stream) => {
                     note!("n{from} connects to n{to}");
-                    Ok(Box::new(Traced { stream, from, to }) as Stream)
+                    let firewall = Some(self.partitions.clone());
+                    Ok(Box::new(Traced { stream, from, to, firewall }) as Stream)
                 }
                 // turmoil also returns an error for a partitioned link. On a real network, the attempt would hang.
                 Err(_) if self.partitions.between(from, to) => std::future::pending().await,
@@ -89,7 +104,7 @@ impl Listener for SimListener {
         Box::pin(async move {
             let (stream, from) = self.listener.accept().await?;
             let to = turmoil::reverse_lookup(from.ip()).as_deref().map_or(0, number);
-            Ok(Box::new(Traced { stream, from: self.node, to }) as Stream)
+            Ok(Box::new(Traced { stream, from: self.node, to, firewall: None }) as Stream)
         })
     }
 }
@@ -99,6 +114,8 @@ struct Traced {
     stream: TcpStream,
     from: u64,
     to: u64,
+    /// Set at the end that has opened the connection.
+    firewall: Option<Partitions>,
 }
 
 impl AsyncRead for Traced {
@@ -117,6 +134,9 @@ impl AsyncWrite for Traced {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        if self.firewall.as_ref().is_some_and(|it| !it.may_call(self.from)) {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
+        }
         let count = ready!(Pin::new(&mut self.stream).poll_write(cx, bytes))?;
         trace::sent(self.from, self.to, &bytes[..count]);
         Poll::Ready(Ok(count))

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serverv2_machine::{KeyScope, ScopedKey, Tick};
 use serverv2_raft_simulated::simulation::{self, Disk};
 use serverv2_raft_simulated::{Cluster, NodeConfig};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::chaos::HEALED_MS;
 use crate::net::{Partitions, SimListener, SimNet};
@@ -19,6 +19,9 @@ use crate::trace::{note, note_major};
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// Interval for polling nodes that have not converged yet.
 const CONVERGENCE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Time for which a transfer that must fail is tried, and the time that its leader then has for taking it back.
+const TRANSFER_TIMEOUT: Duration = Duration::from_millis(200);
+const TAKE_BACK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A simulated node's configuration and resources, which persist across restarts.
 pub(crate) struct SimNode {
@@ -72,27 +75,54 @@ async fn watch(cluster: Cluster, shared: Shared) {
     }
 }
 
+/// Waits until a command with this key succeeds through a node.
+async fn probe(shared: &Shared, node: u64, key: &str) {
+    let scope = KeyScope::Address(node.to_string().into());
+    let key = ScopedKey { scope, key: key.parse().expect("the key is valid") };
+    loop {
+        let client_key = key.clone();
+        let submitted = shared.run_on(node, move |cluster| async move {
+            cluster.submit(cluster.next_request(), Tick.into(), Some(client_key)).await
+        });
+        if let Some(Ok(response)) = submitted.await {
+            note!("n{node} accepts a command at {}", response.index);
+            shared.checker(|checker| checker.acknowledged(&key, &response));
+            if response.outcome.is_ok() {
+                return;
+            }
+        }
+        sleep(CONVERGENCE_POLL_INTERVAL).await;
+    }
+}
+
+/// Has the leader start a transfer while no other node can ask for votes. It must accept commands again by itself.
+async fn fail_transfer(shared: &Shared, nodes: u64, partitions: &Partitions) {
+    for node in 1..=nodes {
+        let is_leader = shared.run_on(node, |cluster| async move { cluster.status().is_leader });
+        if is_leader.await != Some(true) {
+            continue;
+        }
+        note_major!("n{node} transfers its leadership while only it can call others");
+        partitions.set_sole_caller(Some(node));
+        let transfer = |it: Cluster| async move { it.transfer_leadership(TRANSFER_TIMEOUT).await };
+        shared.run_on(node, transfer).await;
+        if timeout(TAKE_BACK_TIMEOUT, probe(shared, node, "transfer")).await.is_err() {
+            let message = format!("n{node} accepts no command after its transfer has failed");
+            shared.checker(|checker| checker.report_violation(message));
+        }
+        return partitions.set_sole_caller(None);
+    }
+}
+
 /// Waits until all faults are healed. A command must then succeed through each node, and all nodes must reach the same
-/// index.
-pub(crate) async fn converge(shared: &Shared, nodes: u64) {
+/// index. With a `firewall`, a transfer of the leadership fails in between.
+pub(crate) async fn converge(shared: &Shared, nodes: u64, firewall: Option<Partitions>) {
     sleep(Duration::from_millis(HEALED_MS)).await;
     for node in 1..=nodes {
-        let scope = KeyScope::Address(node.to_string().into());
-        let key = ScopedKey { scope, key: "probe".parse().expect("the key is valid") };
-        loop {
-            let client_key = key.clone();
-            let submitted = shared.run_on(node, move |cluster| async move {
-                cluster.submit(cluster.next_request(), Tick.into(), Some(client_key)).await
-            });
-            if let Some(Ok(response)) = submitted.await {
-                note!("n{node} accepts a command at {}", response.index);
-                shared.checker(|checker| checker.acknowledged(&key, &response));
-                if response.outcome.is_ok() {
-                    break;
-                }
-            }
-            sleep(CONVERGENCE_POLL_INTERVAL).await;
-        }
+        probe(shared, node, "probe").await;
+    }
+    if let Some(firewall) = firewall {
+        fail_transfer(shared, nodes, &firewall).await;
     }
     loop {
         let (mut indexes, mut states) = (BTreeSet::new(), BTreeSet::new());

@@ -26,6 +26,8 @@ use crate::trace::{self, Verbosity, note_major};
 const CLIENTS: RangeInclusive<u64> = 4..=8;
 /// Probability that a run has five nodes instead of three.
 const FIVE_NODES_PROBABILITY: f64 = 0.2;
+/// One in so many seeds ends with a failed transfer of the leadership.
+const FAILED_TRANSFER_SEEDS: u64 = 3;
 /// Time allowed for the nodes to converge after all faults are healed, in milliseconds.
 const CONVERGENCE_TIMEOUT_MS: u64 = 30_000;
 /// Delay between a vote and the armed power cut, in milliseconds. Long enough for a node to send the unsynced vote to
@@ -200,6 +202,7 @@ impl World<'_> {
     /// Starts the clients and the task that waits for convergence.
     fn spawn_clients(&mut self, seed: u64, clients: u64) {
         let (shared, nodes) = (self.shared.clone(), self.nodes);
+        let firewall = seed.is_multiple_of(FAILED_TRANSFER_SEEDS).then(|| self.partitions.clone());
         self.sim.client("clients", async move {
             let (generator, seeds) = (Rc::new(Generator::new(seed)), Random::new(seed));
             for number in 1..=clients {
@@ -209,7 +212,7 @@ impl World<'_> {
                     SimClient { number, nodes, generator, random, shared }.run(),
                 );
             }
-            converge(&shared, nodes).await;
+            converge(&shared, nodes, firewall).await;
             Ok(())
         });
     }

@@ -6,6 +6,9 @@
 //! ([`PeerRtts`]). openraft's leader lease is long enough for the most distant peer. A follower whose timeout has
 //! expired releases the lease early, as it does when the leader's process has exited (`failover.rs`).
 //!
+//! A leader refuses writes from the start of a transfer of its leadership. If no other voter wins, only openraft's
+//! election timer can take the transfer back, by a new election. It does nothing else on a leader, so it is on there.
+//!
 //! The same timer advances the log clock, so log time does not advance while the process is paused
 //! (`state/log_clock.rs`).
 //!
@@ -169,6 +172,10 @@ impl ConsensusTimer {
             let is_leader = metrics.state == ServerState::Leader;
             (is_leader, metrics.current_leader, metrics.vote, voters, has_quorum)
         };
+        let config = self.raft.runtime_config();
+        if config.is_elect_enabled() != is_leader {
+            config.elect(is_leader);
+        }
         if is_leader {
             state.election_at = None;
             state.has_seen_leader = true;

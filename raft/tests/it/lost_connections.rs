@@ -51,6 +51,18 @@ async fn all_nodes_recover_after_all_connections_are_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn leader_takes_back_a_transfer_that_no_other_voter_can_complete() {
+    let (mut cluster, links) = start_with_proxied_links(|_| ()).await;
+    let leader = cluster.leader().await;
+    cluster.kill((leader + 1) % 3);
+    links.block_calls_from((leader + 2) % 3);
+    let node = cluster.node(leader);
+    create_with_retry(node, 1).await;
+    assert_eq!(node.transfer_leadership(Duration::from_millis(200)).await, None);
+    timeout(DEADLINE, create_with_retry(node, 2)).await.expect("the leader accepts writes again");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn relay_recovers_after_its_detour_through_the_leader_is_lost() {
     let (cluster, links) = start_with_proxied_links(|_| ()).await;
     let leader = cluster.leader().await;

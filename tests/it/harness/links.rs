@@ -40,7 +40,6 @@ impl Links {
     }
 
     /// Holds the data of the connections that a node opens, so that it still answers the others' calls.
-    #[allow(dead_code, reason = "the tests of the `raft` crate do not use it")]
     pub(crate) fn block_calls_from(&self, node: usize) {
         self.modify(|(from, _), state| state.is_partitioned |= from == node);
     }
