@@ -4,16 +4,18 @@
 //! measurement that only Linux provides is `None` elsewhere. To test the fallbacks, a debug build uses them on Linux too
 //! if `SERVERV2_PORTABLE` is set.
 
+mod cgroup;
 mod cores;
 pub mod memory;
 pub mod net;
 pub mod process;
+pub mod tasks;
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::{env, fs, io};
 
-pub use cores::cores;
+pub use cores::{GroupCpu, cores};
 
 const PORTABLE_VARIABLE: &str = "SERVERV2_PORTABLE";
 

@@ -32,6 +32,17 @@ pub fn enable_keepalive(
     Ok(())
 }
 
+/// Limits what the kernel holds for a connection beyond the data in flight. Otherwise it takes megabytes for a peer that
+/// reads slowly, which count towards a container's memory. Does nothing on other systems.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "socket2 lacks the option"))]
+pub fn limit_unsent(stream: &impl AsFd, bytes: u32) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if crate::is_linux() {
+        SockRef::from(stream).set_tcp_notsent_lowat(bytes)?;
+    }
+    Ok(())
+}
+
 /// Parses a socket's path or, after `@`, its name in Linux's abstract namespace.
 pub fn unix_address(socket: &OsStr) -> io::Result<SocketAddr> {
     #[cfg(target_os = "linux")]

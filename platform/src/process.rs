@@ -111,6 +111,12 @@ pub fn disable_core_dump(id: u32) {
     set_limit(id, Resource::Core, Rlimit { current: Some(0), maximum: Some(0) });
 }
 
+/// Makes Linux kill this process before others when memory runs out.
+pub fn kill_first_for_memory(id: u32) {
+    // The process may have exited.
+    let _ = proc_path(&format!("{id}/oom_score_adj")).map(|path| fs::write(path, "1000"));
+}
+
 /// Makes Linux end a process after at least this many further seconds of CPU time. See also [`OrphanGuard`].
 pub fn limit_further_cpu(id: u32, seconds: u64) {
     if let Some(used) = cpu_in(&format!("{id}/stat")) {

@@ -8,11 +8,14 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serverv2_platform::process::Memory;
+use serverv2_platform::tasks;
 
 use crate::call::RulesError;
 
 /// This fraction of each bound is reserved for calls that are repeated alone, and for the growth of running battles.
 const RESERVE_DIVISOR: u64 = 8;
+/// The threads that a new runner is assumed to need. One in Node.js has seven, and another while it ends a call.
+const THREADS_PER_RUNNER: u64 = 8;
 /// Time for which a shortage is reported. After a runner was ended for its memory, none starts for as long, so that its
 /// battles move to other nodes.
 const SHORTAGE_PERIOD: Duration = Duration::from_secs(2);
@@ -118,8 +121,21 @@ pub(crate) fn measure() -> Resources {
     *used
 }
 
-pub(crate) fn set_bounds(bounds: Resources) {
+/// Sets the bounds. That on the runners is lowered to what the limit on processes and threads leaves room for.
+pub(crate) fn set_bounds(mut bounds: Resources) {
+    if let Some(tasks) = tasks::limit() {
+        // The reserve is for the threads of this process.
+        let room = tasks.free.saturating_sub(tasks.max / RESERVE_DIVISOR) / THREADS_PER_RUNNER;
+        let running = crate::usage::process_ids().len() as u64;
+        // With fewer than two, all would be reserved.
+        bounds.processes = bounds.processes.min((running + room).max(2));
+    }
     BUDGET.lock().bounds = bounds;
+}
+
+/// Returns whether a process that has just ended may have been refused a thread.
+pub(crate) fn are_threads_scarce() -> bool {
+    tasks::limit().is_some_and(|it| it.free < 2 * THREADS_PER_RUNNER)
 }
 
 /// Notes that a runner is being ended for its memory.

@@ -15,10 +15,12 @@ use std::sync::{OnceLock, mpsc};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::budget::are_threads_scarce;
 use crate::bundle::{Bundle, hex};
 use crate::frames;
 use crate::interpreter::{self, Limits};
@@ -212,15 +214,23 @@ impl Nodejs {
         self.record(Ok(probe_results)).inspect_err(|message| self.stop_if_needed(bundle, message))
     }
 
-    /// Checks that the executable still provides the engine of these rules.
-    pub(crate) fn probe_again(&self, bundle: &Bundle) -> Result<(), String> {
+    /// Checks that the executable still provides the engine of these rules, after their runner has failed to start with
+    /// this error.
+    pub(crate) fn probe_again(&self, bundle: &Bundle, error: &io::Error) -> Result<(), String> {
+        // The machine may be short of memory or threads, which says nothing about a file that has passed before. Without
+        // its threads, Node.js aborts or hangs.
+        let has_passed = !self.is_lost() && stamp_of(&self.path) == self.stamp.lock().0;
+        let hangs = |error: &io::Error| error.kind() == io::ErrorKind::TimedOut;
+        if is_shortage(error) || has_passed && (hangs(error) || are_threads_scarce()) {
+            return Ok(());
+        }
         let output = self.probe();
-        let is_interrupted = match &output {
-            Ok(output) => output.status.signal() == Some(Signal::KILL.as_raw()),
-            Err(error) => error.kind() == io::ErrorKind::TimedOut,
+        let signals = [Signal::KILL, Signal::ABORT, Signal::TRAP].map(|it| Some(it.as_raw()));
+        let is_inconclusive = match &output {
+            Ok(output) => has_passed && signals.contains(&output.status.signal()),
+            Err(error) => is_shortage(error) || has_passed && hangs(error),
         };
-        // The machine may be short of memory, which says nothing about a file that has passed before.
-        if is_interrupted && !self.is_lost() && stamp_of(&self.path) == self.stamp.lock().0 {
+        if is_inconclusive {
             return Ok(());
         }
         self.record(results_of(output)).inspect_err(|message| self.stop_if_needed(bundle, message))
@@ -279,15 +289,25 @@ fn output_of(command: &mut Command, frame: Option<&[u8]>, timeout: Duration) -> 
         ended.recv_timeout(timeout) == Err(mpsc::RecvTimeoutError::Timeout)
             && kill_process_group(group, Signal::KILL).is_ok()
     });
+    if watchdog.is_err() {
+        // Nothing could end it later.
+        let _ = kill_process_group(group, Signal::KILL);
+    }
     // If it does not read this, its output says why.
     let _ = child.stdin.take().zip(frame).map(|(input, frame)| frames::write(input, frame));
     let output = child.wait_with_output();
     drop(running);
-    if watchdog.is_ok_and(|it| it.join().unwrap_or(false)) {
+    if watchdog?.join().unwrap_or(false) {
         let message = format!("no answer within {} s", timeout.as_secs());
         return Err(io::Error::new(io::ErrorKind::TimedOut, message));
     }
     output
+}
+
+/// Whether the system lacks the processes, memory or file descriptors to start any program.
+fn is_shortage(error: &io::Error) -> bool {
+    let shortages = [Errno::AGAIN, Errno::NOMEM, Errno::MFILE, Errno::NFILE];
+    Errno::from_io_error(error).is_some_and(|it| shortages.contains(&it))
 }
 
 /// Returns the results of the probes, or why there are none.

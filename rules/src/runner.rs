@@ -24,9 +24,10 @@ use rustix::event::PollFd;
 use rustix::process::Signal;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
-use serverv2_platform::process::{Memory, OrphanGuard, disable_core_dump};
+use serverv2_platform::process::{Memory, OrphanGuard, disable_core_dump, kill_first_for_memory};
 
 pub use self::serve::serve;
+use crate::budget::are_threads_scarce;
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, Reply, RulesError, TimedOutCall};
 use crate::interpreter::{self, EXCEPTION_PREFIX, Exception, Limits};
@@ -193,7 +194,7 @@ impl Runner {
             init["is_module"] = interpreter::is_module(&bundle.source).into();
         }
         // No rules have run so far, so the executable may be the cause.
-        let early_error = |error: io::Error| match nodejs.map(|it| it.probe_again(bundle)) {
+        let early_error = |error: io::Error| match nodejs.map(|it| it.probe_again(bundle, &error)) {
             Some(Err(message)) => start_error(&message),
             _ => start_error(&error),
         };
@@ -253,6 +254,7 @@ impl Runner {
             None
         };
         let process = Arc::new(Process::new(child));
+        process.id().into_iter().for_each(kill_first_for_memory);
         let mut guard = None;
         if let Some(id) = process.id().filter(|_| nodejs.is_some()) {
             // Node aborts when its heap is full.
@@ -427,7 +429,12 @@ impl Runner {
         let full_heap = [Signal::ABORT, Signal::TRAP].map(|it| Some(it.as_raw()));
         match self.process.discard_and_wait() {
             _ if self.excess() == Some(Excess::Memory) => out_of_memory(),
-            Some(status) if self.resident_max.is_some() && full_heap.contains(&status.signal()) => {
+            // Node aborts in the same way if it cannot start a thread.
+            Some(status)
+                if self.resident_max.is_some()
+                    && full_heap.contains(&status.signal())
+                    && !are_threads_scarce() =>
+            {
                 out_of_memory()
             }
             _ if self.excess() == Some(Excess::Time) => timed_out,

@@ -30,7 +30,8 @@ const CALM_SHARE: f64 = 0.6;
 /// One second of a node's work. Times are in seconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sample {
-    /// The share of the CPU limit that the node and its rules have used, or of the time for which its workers were busy.
+    /// The share of the CPU limit that the node and its rules have used, or of the time for which its workers were busy
+    /// or it waited for a core.
     pub(super) load: f64,
     /// The time by which work was delayed.
     pub(super) latency: f64,

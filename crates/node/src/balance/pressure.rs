@@ -9,6 +9,7 @@ use serverv2_base::system::cpu;
 use serverv2_battle::host::{Activity, BattleHost};
 use serverv2_gateway::health::Health;
 use serverv2_machine::{Command, LimitBattles, NodeId, PackRef};
+use serverv2_platform::GroupCpu;
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
@@ -38,6 +39,8 @@ pub(super) struct Pressure {
     peer_loads: PeerLoads,
     /// The time of the last sample, and the CPU time of this process and of the rules until then.
     sampled: (Instant, Duration, Duration),
+    /// What its control group had got until then.
+    group: Option<GroupCpu>,
     /// The number of proposals until then, and their total latency in microseconds.
     proposed: (u64, u64),
     /// The stalls so far, and the time until which the last one counts.
@@ -50,6 +53,13 @@ pub(super) struct Pressure {
 
 fn cpu_times() -> (Instant, Duration, Duration) {
     (Instant::now(), cpu::used(), serverv2_rules::usage().cpu)
+}
+
+/// Returns the seconds for which this node has waited for a core. On a host that it shares, that is the only sign that
+/// the cores are not all its own. Other programs in its group are not its load, so it has its share of the group's wait.
+fn waited(before: GroupCpu, now: GroupCpu, own_cpu: f64) -> f64 {
+    let share = own_cpu / now.used.saturating_sub(before.used).as_secs_f64().max(1e-6);
+    now.waited.saturating_sub(before.waited).as_secs_f64() * share.min(1.0)
 }
 
 fn proposals(cluster: &Cluster) -> (u64, u64) {
@@ -87,6 +97,7 @@ impl Pressure {
             load: Load::default(),
             peer_loads: PeerLoads::default(),
             sampled: cpu_times(),
+            group: GroupCpu::own(),
             memory_limit: None,
             handover: Handover::default(),
             stalls: (0, Instant::now()),
@@ -133,9 +144,11 @@ impl Pressure {
             to.1.saturating_sub(from.1) as f64 / 1e6 / to.0.saturating_sub(from.0).max(1) as f64;
         // This task wakes as late as those of the sockets.
         let lateness = elapsed - SAMPLE_INTERVAL.as_secs_f64();
+        let group = std::mem::replace(&mut self.group, GroupCpu::own()).zip(self.group);
+        let waited = group.map_or(0.0, |(before, now)| waited(before, now, own_cpu + rules_cpu));
+        let busy = total(|it| it.busy.as_secs_f64()) / count;
         self.load.add(Sample {
-            load: ((own_cpu + rules_cpu) / cores).max(total(|it| it.busy.as_secs_f64()) / count)
-                / elapsed,
+            load: ((own_cpu + rules_cpu) / cores).max(busy).max(waited) / elapsed,
             latency: lateness
                 .max(commit)
                 .max(total(|it| it.latency.as_secs_f64()) / choices.max(1.0)),
