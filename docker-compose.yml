@@ -24,6 +24,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  # A node derives its bounds from these limits (docs/deploy.md#resource-limits).
   mem_limit: ${NODE_MEMORY:-2g}
   cpus: ${NODE_CPUS:-2}
   pids_limit: 512

@@ -160,6 +160,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
+          # A node derives its bounds from its limits, also after a resize (docs/deploy.md#resource-limits).
           resources:
             requests: { cpu: 500m, memory: 1Gi }
             # No CPU limit: a leader that is throttled even briefly loses leadership.

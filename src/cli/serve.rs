@@ -86,7 +86,8 @@ fn exit_without_engine(reason: &str) -> ! {
 }
 
 async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError> {
-    let connections_max = open_files::connections_max(settings.connections_max);
+    let connections_max =
+        open_files::connections_max(settings.connections_max, settings.rules_processes_max);
     let mut signal = StopSignal::listen().map_err(ServeError::Signals)?;
     if is_child {
         signal.listen_to_input().map_err(ServeError::Signals)?;

@@ -4,7 +4,9 @@
 //! Run it with `make abuse`, or with `make abuse ABUSE="500 50 20"` to set the number of abusive sockets, battles and
 //! seconds. The battles are played three times, each on three new nodes: without abuse, with abuse under the default
 //! settings (which admit all the sockets), and with abuse under a per-address limit. The clients share the host with
-//! the nodes.
+//! the nodes. A last run has one node with large views, and a slow spectator for every ten abusive sockets.
+//!
+//! Where the host allows it, each node runs in a control group with 512 MiB.
 //!
 //! Latencies are printed, together with their ratio to the baseline run. The program exits with code 1 if a
 //! hardware-independent condition fails: there must be no election, no legitimate player disconnected or rejected, no
@@ -16,6 +18,8 @@
 mod harness;
 #[path = "abuse/hostile.rs"]
 mod hostile;
+#[path = "abuse/spectators.rs"]
+mod spectators;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -29,6 +33,7 @@ use futures::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use harness::cgroup::ControlGroup;
 use harness::cluster::TestCluster;
 use harness::light_player::{LightPlayer, PlayStats, PlayStyle};
 use harness::process::run_to_exit;
@@ -36,7 +41,8 @@ use harness::{ClientBuilder, DEADLINE, Http, Server};
 use hostile::{AbuseLoad, AbusiveClient};
 
 const CONCURRENT_REQUESTS: usize = 32;
-/// Memory limit for a node at any time.
+/// The memory limit of a node's control group, and the most that the node itself may use at any time.
+const GROUP_MIB: u64 = 512;
 const MEMORY_MIB_MAX: u64 = 400;
 /// Number of IP addresses that the abusive sockets use. Legitimate players share an address in groups of ten.
 const HOSTILE_ADDRESSES: usize = 11;
@@ -74,7 +80,13 @@ async fn main() -> ExitCode {
         );
         passed &= run(size, per_address).await.report(&baseline);
     }
+    println!("\nwith {} slow spectators of large views", size.hostile / 10);
+    passed &= spectators::run(size.hostile / 10, size.seconds).await;
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn confine(node: &Server) -> Option<ControlGroup> {
+    ControlGroup::with_memory(GROUP_MIB).inspect(|group| group.add(node.pid()))
 }
 
 async fn run(BenchSize { hostile, battles, seconds }: BenchSize, per_address: &str) -> RunResult {
@@ -82,6 +94,7 @@ async fn run(BenchSize { hostile, battles, seconds }: BenchSize, per_address: &s
         it.env("TRUST_PROXY", "127.0.0.1").env("ADDRESS_EVENTS_PER_SECOND", per_address)
     })
     .await;
+    let _groups: Vec<_> = cluster.nodes.iter().map(confine).collect();
     let abusers =
         guests(&cluster, hostile).await.into_iter().enumerate().map(|(at, player)| AbusiveClient {
             node: cluster.nodes[at % 3].address(),

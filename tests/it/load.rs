@@ -110,8 +110,8 @@ async fn low_hard_open_file_limit_lowers_default_and_warns_if_overridden() {
     let max = async |server: &Server| scrape(server).await.sum("serverv2_connections_max", &[]);
 
     let server = low().start().await;
-    server.wait_for_log("connections=744").await;
-    assert_eq!((max(&server).await, server.has_logged(WARNING)), (744.0, false));
+    server.wait_for_log("connections=376").await;
+    assert_eq!((max(&server).await, server.has_logged(WARNING)), (376.0, false));
     let server = low().env("CONNECTIONS_MAX", "2000").start().await;
     server.wait_for_log(WARNING).await;
     assert_eq!(max(&server).await, 2_000.0);

@@ -17,6 +17,7 @@ mod client_address;
 mod clocks;
 mod cluster;
 mod config_check;
+mod containers;
 mod control;
 mod coordinators;
 mod database;

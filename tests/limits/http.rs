@@ -4,6 +4,7 @@ use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
 use serverv2_gateway::net::{self, accept, idle};
 use serverv2_node::rest::body::receive;
 use serverv2_node::rest::{rate, ratings, reports};
+use serverv2_node::server::bounds::CLIENT_MEMORY_DIVISOR;
 use serverv2_node::server::run::HEADER_BYTES_MAX;
 
 use super::{LimitRow, bytes, count, setting_default, time};
@@ -39,6 +40,9 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Total size of the bodies being read", bytes(receive::BODIES_KIB_MAX * 1024),
             "the first 4 KiB of each are exempt, so players are not affected",
             "503 `CLUSTER_UNAVAILABLE`, `Retry-After: 1`"),
+        ("Memory for all clients, in percent of the [node's limit](../deploy.md#resource-limits)", count(100 / CLIENT_MEMORY_DIVISOR),
+            "a few KB for each client, of which 4 KiB are exempt; a WebSocket keeps the size of its largest view",
+            "the clients that hold the most for the longest are disconnected"),
         ("Time for a body", time(receive::BODY_TIMEOUT),
             "it arrives with the head",
             "408 `BODY_TIMEOUT`"),

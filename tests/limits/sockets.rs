@@ -5,9 +5,11 @@ use serverv2_battle::replica::{STEP_CHOICES_BYTES_MAX, STEP_MESSAGES_MAX};
 use serverv2_gateway::socketio::admission::CONNECT_ATTEMPTS_MAX;
 use serverv2_gateway::socketio::arguments::EVENT_BYTES_MAX;
 use serverv2_gateway::socketio::heartbeat::SILENCE_TIMEOUT;
-use serverv2_gateway::socketio::inbox::{BYTES_PER_TOKEN, INBOX_MAX, UNHANDLED_PER_TOKEN};
+use serverv2_gateway::socketio::inbox::{
+    BYTES_PER_TOKEN, INBOX_BYTES_MAX, INBOX_MAX, UNHANDLED_PER_TOKEN,
+};
 use serverv2_gateway::socketio::interceptor::UPGRADE_TIMEOUT;
-use serverv2_gateway::socketio::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};
+use serverv2_gateway::socketio::{CONNECT_TIMEOUT, UNSENT_BYTES_MAX, UNSENT_MESSAGES_MAX};
 use serverv2_gateway::sockets::rate_limiter::OVERRUN_EVENTS_MAX;
 use serverv2_service::private_rooms::guesses::{ADDRESS_GUESSES_MAX, PLAYER_GUESSES_MAX};
 
@@ -62,7 +64,8 @@ pub(super) fn rows() -> Vec<LimitRow> {
             "a `pong` each 5 s",
             "the client is disconnected if it sends too many for too long"),
         ("Events queued behind an earlier one", count(INBOX_MAX), "six", "the client is disconnected"),
-        ("Packets queued for one client, without `battleEvent`s", count(UNSENT_PACKETS_MAX), "a few", "the client is disconnected"),
+        ("Size of the events behind which another is queued", bytes(INBOX_BYTES_MAX), "under 1 KB", "the client is disconnected"),
+        ("Size of the packets queued for one client, without the largest", bytes(UNSENT_BYTES_MAX), "a view or two", "the client is disconnected"),
         ("Packets queued for one client", count(UNSENT_MESSAGES_MAX), "about ten per turn", "the client is disconnected"),
         ("Messages in one `battleStep`", count(STEP_MESSAGES_MAX), "two or three", "the step is sent as several events"),
         ("Choices in a `battleStep`, with the optional ones", bytes(STEP_CHOICES_BYTES_MAX), "under 2 KB", "they are left out, and the client asks for them"),

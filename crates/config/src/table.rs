@@ -70,11 +70,11 @@ const CORE: &[Setting] = &[
         "Directory with fullchain.pem and privkey.pem, as created by certbot, or tls.crt and tls.key. Enables TLS \
          on PORT. Changed files are reloaded without a restart. Not needed behind a proxy that terminates TLS."),
     row("CONNECTIONS_MAX", "connections-max", HTTP,
-        Unset("20000, or the hard limit on open files minus 256 if that is lower"),
+        Unset("20000, or fewer if the hard limit on open files is below 23072"),
         number("", 1, 1_000_000, |s, n| s.connections_max = Some(n as usize)),
         "Maximum number of concurrent connections. Further connections are closed as soon as they are accepted. \
          Each needs a file descriptor: at startup the limit on open files is raised to the hard limit, which must \
-         be at least this value plus 256."),
+         exceed this value by 1024, and by two for each of RULES_PROCESSES_MAX."),
     row("CONNECTIONS_PER_ADDRESS", "connections-per-address", HTTP, Always("0"),
         number("", 0, 1_000_000, |s, n| s.connections_per_address = n as usize),
         "Maximum number of connections from one IP address (IPv6: one /64). 0 means no limit. Addresses in \
@@ -330,8 +330,9 @@ const CORE: &[Setting] = &[
         "Executables of Node.js, for packs that choose it as their engine. A pack uses the first of its major version."),
     row("RULES_PROCESSES_MAX", "rules-processes-max", GAME, Always("1024"),
         number("", 2, 100_000, |s, n| s.rules_processes_max = n),
-        "Maximum number of this node's rules processes. Battles that find no room move to another node, or wait."),
-    row("RULES_MEMORY_MIB_MAX", "rules-memory-mib-max", GAME, Unset("three quarters of the host's or container's memory"),
+        "Maximum number of this node's rules processes. It is lower if the limits on open files, or on processes and \
+         threads, leave no room for as many. Battles that find no room move to another node, or wait."),
+    row("RULES_MEMORY_MIB_MAX", "rules-memory-mib-max", GAME, Unset("three quarters of the host's or container's memory, or less if the node itself needs it"),
         number(" (MiB)", 16, 16_777_216, |s, n| s.rules_memory_mib_max = Some(n)),
         "Maximum memory of this node's rules processes together. Above it, the largest is ended, and its battles move or wait."),
     row("TURN_TIME_LIMIT", "turn-time-limit", GAME, Always("30"),

@@ -17,9 +17,12 @@ use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
+use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 pub mod accept;
+mod bodies;
+pub mod buffers;
 pub mod client;
 pub mod idle;
 mod stream;
@@ -31,6 +34,15 @@ pub use stream::ClosableStream;
 
 /// Timeout for a write that makes no progress.
 pub const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
+/// What the kernel holds for one connection beyond the data in flight. The rest waits in [`buffers`] that are counted.
+const KERNEL_UNSENT_BYTES: u32 = 64 * 1024;
+
+/// Sets the socket options of an accepted connection.
+pub fn set_options(stream: &TcpStream) -> std::io::Result<()> {
+    stream.set_nodelay(true)?;
+    enable_keepalive(stream)?;
+    serverv2_platform::net::limit_unsent(stream, KERNEL_UNSENT_BYTES)
+}
 
 /// Handle to an accepted connection. Clones refer to the same connection.
 #[derive(Clone)]

@@ -36,7 +36,7 @@ use tracing::debug;
 
 pub use crate::sockets::extended::SessionClosing;
 pub use crate::sockets::rate_limiter::EventRate;
-pub use crate::sockets::traffic::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};
+pub use crate::sockets::traffic::{CONNECT_TIMEOUT, UNSENT_BYTES_MAX, UNSENT_MESSAGES_MAX};
 
 use self::arguments::{Arguments, BadArguments, arguments};
 use self::heartbeat::Heartbeat;

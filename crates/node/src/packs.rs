@@ -1,7 +1,6 @@
 //! Stores scripted rules in the Raft log, so that they are durable on a majority before any battle uses them. A node
 //! that lacks them loads them from there.
 
-pub(crate) mod bounds;
 pub(crate) mod engines;
 mod upload;
 

@@ -1,5 +1,6 @@
 //! The running server: assembling its components, serving its port, and shutting down.
 
+pub mod bounds;
 mod prepare;
 pub mod rehearsal;
 pub mod run;

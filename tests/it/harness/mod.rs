@@ -3,6 +3,7 @@
 //! Like a real client, it uses only the wire protocol and none of the server's types.
 
 pub(crate) mod battle;
+pub(crate) mod cgroup;
 pub(crate) mod cluster;
 pub(crate) mod codec;
 mod cpu_permits;
@@ -14,6 +15,7 @@ pub(crate) mod guests;
 mod http;
 mod inbound;
 pub(crate) mod jwt;
+pub(crate) mod large_views;
 #[path = "../../faults/library.rs"]
 pub(crate) mod library;
 pub(crate) mod light_player;

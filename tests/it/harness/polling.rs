@@ -56,7 +56,7 @@ impl<'a> PollingClient<'a> {
         }
     }
 
-    fn path(&self) -> String {
+    pub(crate) fn path(&self) -> String {
         format!("/socket.io/?EIO=4&transport=polling&sid={}", self.session)
     }
 }

@@ -5,15 +5,19 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use crate::harness::large_views;
 use crate::harness::polling::PollingClient;
 use crate::harness::process::Options;
-use crate::harness::{DEADLINE, RawSocket, Server, TestPlayer, eventually, guest, team};
+use crate::harness::{
+    DEADLINE, RawSocket, Server, TestBattle, TestPlayer, eventually, guest, team,
+};
 use crate::metrics::wait_for_metric;
 
 /// Maximum memory growth caused by slow readers, on top of a running battle.
 const GROWTH_KIB_MAX: u64 = 64 * 1024;
-/// Maximum number of packets queued for one client.
-const QUEUE_PACKETS_MAX: usize = 1_024;
+const MIB: usize = 1024 * 1024;
+/// Maximum size of the packets queued for one client, without the largest.
+const QUEUE_MIB_MAX: usize = 16;
 const STATE_EVENT: &str = r#"421["getState"]"#;
 const PONG: &str = r#"42["pong"]"#;
 
@@ -44,7 +48,7 @@ async fn websocket_player_who_never_reads_is_disconnected_and_loses() {
 
 #[tokio::test]
 async fn non_reading_websocket_is_disconnected_before_send_queue_is_full() {
-    let server = never_read(QUEUE_PACKETS_MAX - 100).await;
+    let server = never_read(900).await;
     assert!(!server.has_logged("reads too slowly"), "the send queue must not have been full");
 }
 
@@ -81,6 +85,30 @@ async fn never_read(requests: usize) -> Server {
     let after = server.resident_kib();
     assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
     server
+}
+
+#[tokio::test]
+async fn only_unread_bytes_count_towards_the_limit_on_either_transport() {
+    let server = large_views::server(Options::default(), MIB).await;
+    let battle = TestBattle::started(&server).await;
+    let polling =
+        PollingClient::connect(&server, &format!("playerId={}&", guest(&server).await)).await;
+    polling.post(&[&large_views::watch(&battle.room)]).await;
+    polling.poll_until("430").await;
+    let mut websocket = large_views::spectator(&server, &battle.room).await;
+    for _ in 0..QUEUE_MIB_MAX + 4 {
+        assert!(polling.post(&[STATE_EVENT]).await && websocket.send(STATE_EVENT).await);
+        polling.poll_until("431").await;
+        websocket.text_where("the state", |text| text.starts_with("431")).await;
+    }
+    // The kernel takes some megabytes too.
+    let asking = async {
+        while polling.post(&[STATE_EVENT]).await | websocket.send(STATE_EVENT).await {
+            tokio::time::sleep(Duration::from_millis(60)).await;
+        }
+    };
+    tokio::time::timeout(DEADLINE, asking).await.expect("both are disconnected");
+    wait_for_metric(&server, "serverv2_sockets_cut_total", &[("reason", "slow_reader")], 2).await;
 }
 
 /// Starts a battle between two players, one of whom uses polling.

@@ -1,4 +1,4 @@
-//! The open file limit, and the connection limit derived from it: each connection is one file descriptor.
+//! The open file limit, and the limits on connections and rules processes that are derived from it.
 //!
 //! Systems start programs with a low soft limit (often 1,024), which the program may raise to the hard limit. Without
 //! that, the server would refuse connections at about a thousand players. If the hard limit is too low for the default
@@ -7,14 +7,16 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{info, warn};
 
-/// File descriptors reserved for other uses: the Raft log, snapshots, peers and the standard streams.
-const RESERVED_FILES: usize = 256;
+/// File descriptors reserved for the Raft log, the records, peers, webhooks, the console and other services. They get at
+/// most half of the limit.
+const RESERVED_FILES: u64 = 1_024;
+/// The pipes of a rules process. All of them get at most an eighth of the limit.
+const FILES_PER_PROCESS: u64 = 2;
 /// Default connection limit, if the open file limit allows it.
 pub const CONNECTIONS_DEFAULT: usize = 20_000;
 
-/// Raises the soft limit to the hard limit, and returns the connection limit. `configured` is the configured value, if
-/// any.
-pub fn connections_max(configured: Option<usize>) -> usize {
+/// Raises the soft limit to the hard limit, and returns the connection limit. The arguments are the two settings.
+pub fn connections_max(configured: Option<usize>, rules_processes: u64) -> usize {
     let Rlimit { current: before, maximum } = getrlimit(Resource::Nofile);
     let current = serverv2_platform::open_files_max(maximum);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, maximum }) {
@@ -22,12 +24,14 @@ pub fn connections_max(configured: Option<usize>) -> usize {
     }
     // `None` means unlimited, and is omitted from the log.
     let now = getrlimit(Resource::Nofile).current;
-    let connections = connection_limit(configured, now);
+    let capacity = now.map_or(usize::MAX, |now| connection_capacity(now, rules_processes));
+    // Allow at least one connection.
+    let connections = configured.unwrap_or_else(|| capacity.clamp(1, CONNECTIONS_DEFAULT));
     info!(before, now, connections, "open file limit");
-    if now.is_some_and(|now| connections > connection_capacity(now)) {
+    if connections > capacity {
         warn!(
             now,
-            wanted = connections.saturating_add(RESERVED_FILES),
+            capacity,
             "CONNECTIONS_MAX needs more open files than the system allows: raise the hard limit \
              (LimitNOFILE, ulimit -Hn) or lower the setting"
         );
@@ -35,16 +39,20 @@ pub fn connections_max(configured: Option<usize>) -> usize {
     connections
 }
 
-/// Returns the connection limit for this open file limit.
-fn connection_limit(configured: Option<usize>, limit: Option<u64>) -> usize {
-    let capacity = limit.map_or(CONNECTIONS_DEFAULT, connection_capacity);
-    // Allow at least one connection; the caller then logs a warning.
-    configured.unwrap_or_else(|| capacity.clamp(1, CONNECTIONS_DEFAULT))
+/// Returns how many of the configured rules processes fit in the open file limit.
+pub fn rules_processes_max(configured: u64) -> u64 {
+    let limit = getrlimit(Resource::Nofile).current;
+    limit.map_or(configured, |limit| process_capacity(limit, configured))
+}
+
+fn process_capacity(limit: u64, configured: u64) -> u64 {
+    configured.min(limit / 8 / FILES_PER_PROCESS)
 }
 
 /// Returns the number of connections that fit in this open file limit.
-fn connection_capacity(limit: u64) -> usize {
-    usize::try_from(limit).unwrap_or(usize::MAX).saturating_sub(RESERVED_FILES)
+fn connection_capacity(limit: u64, rules_processes: u64) -> usize {
+    let pipes = FILES_PER_PROCESS * process_capacity(limit, rules_processes);
+    usize::try_from(limit - RESERVED_FILES.min(limit / 2) - pipes).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]
@@ -52,23 +60,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn default_is_reduced_to_fit_open_file_limit() {
-        for (limit, connections) in [
-            (None, 20_000),
-            (Some(1_048_576), 20_000),
-            (Some(20_256), 20_000),
-            (Some(20_000), 19_744),
-            (Some(4_096), 3_840),
-            (Some(100), 1),
+    fn open_file_limit_is_shared_by_connections_and_rules_processes() {
+        for (limit, connections, processes) in [
+            (65_536, 62_464, 1_024),
+            (23_072, 20_000, 1_024),
+            (4_096, 2_560, 256),
+            (1_024, 384, 64),
         ] {
-            assert_eq!(connection_limit(None, limit), connections, "{limit:?}");
-        }
-    }
-
-    #[test]
-    fn configured_value_is_used_regardless_of_limit() {
-        for limit in [None, Some(1_048_576), Some(100)] {
-            assert_eq!(connection_limit(Some(30_000), limit), 30_000);
+            assert_eq!(connection_capacity(limit, 1_024), connections, "{limit}");
+            assert_eq!(process_capacity(limit, 1_024), processes, "{limit}");
         }
     }
 }

@@ -156,7 +156,8 @@ impl Gateway {
             None => generate_session_id(),
         };
         let (rate, rate_limiter) = (self.settings.event_rate, self.rate_limiter.clone());
-        let (inlet, inbox) = InboxSender::new(rate, rate_limiter, account.id, address);
+        let (inlet, inbox) =
+            InboxSender::new(rate, rate_limiter, account.id, address, origin.traffic);
         let mut session = SessionKey { player: account.id, session };
         if is_extended
             && takes_over

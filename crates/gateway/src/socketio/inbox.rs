@@ -14,18 +14,22 @@ use parking_lot::Mutex;
 use serverv2_base::events::Event;
 use serverv2_machine::PlayerId;
 use serverv2_service::COMMIT_TIMEOUT;
-use socketioxide::extract::AckSender;
 use socketioxide::handler::Value;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use crate::net::buffers::Held;
 use crate::sockets::rate_limiter::{
     EventRate, RateDecision, RateLimiter, RateLimiters, RateSubject, SharedRateLimiter,
 };
+use crate::sockets::send_queue::Ack;
+use crate::sockets::traffic::Traffic;
 use crate::sockets::wire::RateLimitWarning;
 
 /// Maximum number of queued events per socket. Beyond that, the socket is disconnected.
 pub const INBOX_MAX: usize = 64;
+/// The same limit for the bytes of the events behind which another is queued.
+pub const INBOX_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Timeout for a query about a battle that is not available yet, for example just after a reconnect. It is long because
 /// newer clients leave the battle on an error, but wait indefinitely.
 const BATTLE_QUERY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -66,7 +70,7 @@ pub(crate) struct InboundEvent {
     /// The event's raw text.
     pub(crate) raw: RawEvent,
     /// Sender for the ack.
-    pub(crate) ack: AckSender,
+    pub(crate) ack: Ack,
     /// Time of arrival.
     pub(crate) received: Instant,
 }
@@ -95,6 +99,7 @@ pub(crate) struct InboxSender {
     /// Provides the limiters for events that have their own limit.
     rate_limiter: Arc<RateLimiters>,
     player: PlayerId,
+    pub(super) traffic: Arc<Traffic>,
     /// Cancelled when the connection closes.
     pub(crate) closed: CancellationToken,
 }
@@ -108,7 +113,7 @@ struct InboxQueue {
 
 #[derive(Default)]
 struct InboxState {
-    events: VecDeque<InboundEvent>,
+    events: VecDeque<(InboundEvent, Held)>,
     /// Whether either half has been dropped.
     is_closed: bool,
 }
@@ -120,6 +125,12 @@ impl InboxQueue {
     fn close(&self) {
         self.state.lock().is_closed = true;
         self.changed.notify_one();
+    }
+
+    /// No later event is queued, because it would be handled although an earlier one was not.
+    fn close_and_take(&self) -> VecDeque<(InboundEvent, Held)> {
+        self.close();
+        std::mem::take(&mut self.state.lock().events)
     }
 }
 
@@ -141,7 +152,7 @@ impl Inbox {
         loop {
             {
                 let mut state = self.0.state.lock();
-                if let Some(event) = state.events.pop_front() {
+                if let Some((event, _)) = state.events.pop_front() {
                     if state.events.is_empty() {
                         state.events = VecDeque::new();
                     }
@@ -174,15 +185,21 @@ impl InboxSender {
         rate_limiter: Arc<RateLimiters>,
         player: PlayerId,
         address: Option<IpAddr>,
+        traffic: Arc<Traffic>,
     ) -> (Self, Inbox) {
         let queue = Arc::<InboxQueue>::default();
+        let weak = Arc::downgrade(&queue);
+        traffic.account.on_eviction(move || {
+            // Dropped without the lock, because an event may hold the last reference to the sending half.
+            drop(weak.upgrade().map(|it| it.close_and_take()));
+        });
         let limiter =
             Mutex::new(RateLimiter::new(RateSubject::Socket(player), rate, Instant::now()));
         let limit_keys =
             [RateSubject::Player(player)].into_iter().chain(address.map(RateSubject::Address));
         let shared_limiters = limit_keys.filter_map(|key| rate_limiter.shared(key)).collect();
         let (inbox, closed) = (Inbox(queue.clone()), CancellationToken::new());
-        (Self { queue, limiter, shared_limiters, rate_limiter, player, closed }, inbox)
+        (Self { queue, limiter, shared_limiters, rate_limiter, player, traffic, closed }, inbox)
     }
 
     /// Charges each rate limiter in turn. An event that one limiter rejects is not charged to the later ones.
@@ -223,14 +240,16 @@ impl InboxSender {
     ) -> Admission {
         match self.charge(Some(inbound.event), inbound.raw.tokens(), warn) {
             RateDecision::Allowed | RateDecision::Warned(_) => {
+                let held = self.traffic.account.hold(inbound.text().len());
                 let mut state = self.queue.state.lock();
                 if state.is_closed {
                     return Admission::Rejected(inbound);
                 }
-                if state.events.len() >= INBOX_MAX {
+                let bytes: usize = state.events.iter().map(|(it, _)| it.text().len()).sum();
+                if state.events.len() >= INBOX_MAX || bytes > INBOX_BYTES_MAX {
                     return Admission::Flood;
                 }
-                state.events.push_back(inbound);
+                state.events.push_back((inbound, held));
                 drop(state);
                 self.queue.changed.notify_one();
                 Admission::Queued

@@ -183,11 +183,20 @@ impl TransportFrontend {
             () = upgrade.blocked_by_poll() => ([(CONTENT_TYPE, "text/plain; charset=UTF-8")], NOOP).into_response(),
         };
         poll.complete();
-        upgrade.traffic.get().inspect(|traffic| traffic.drained());
-        response
+        let (parts, body) = response.into_parts();
+        let body = to_bytes(body, usize::MAX).await.expect("the body is in memory");
+        if let Some(traffic) = upgrade.traffic.get().filter(|_| parts.status.is_success()) {
+            let ends = memchr::memchr_iter(SEPARATOR, &body).chain([body.len()]);
+            let mut start = 0;
+            traffic.polled(ends.map(|end| end - std::mem::replace(&mut start, end + 1)));
+        }
+        Response::from_parts(parts, body.into())
     }
 
     async fn post(&self, mut request: Request, sid: &str) -> Response {
+        if let Some(connection) = request.extensions().get::<Connection>().cloned() {
+            request = request.map(|body| connection.count_request(body));
+        }
         if let Some(traffic) = self.upgrades.get_or_create(sid).traffic.get() {
             traffic.received();
             if !traffic.is_connected() {
@@ -305,6 +314,10 @@ async fn pass_to_library(
     stream: ReplayStream<TokioIo<Upgraded>>,
     request: Request,
 ) {
+    // The session may never get a socket that could be disconnected.
+    if let Some(connection) = request.extensions().get::<Connection>() {
+        connection.close_with(&stream.traffic().account);
+    }
     // Boxed, because the library's tasks reserve space for several copies of the stream.
     if let Err(error) = library.call((Box::new(stream), request.map(|_| ()))).await {
         debug!(%error, "the Socket.IO library rejected a WebSocket");

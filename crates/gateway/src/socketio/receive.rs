@@ -14,6 +14,7 @@ use super::inbox::{Admission, InboundEvent, InboxSender, RawEvent};
 use crate::sockets::counters::SocketCounters;
 use crate::sockets::disconnector::Disconnector;
 use crate::sockets::responder::NO_ANIMATION;
+use crate::sockets::send_queue::Ack;
 use crate::sockets::wire::{AckError, Envelope, RateLimitWarning};
 
 /// The handler of all events of one socket. It runs synchronously in order of arrival. It is not a closure, because the
@@ -27,12 +28,15 @@ struct EventHandler {
 impl MessageHandler<LocalAdapter, EventHandler> for EventHandler {
     fn call(&self, socket: Arc<Socket<LocalAdapter>>, mut value: Value, ack_id: Option<i64>) {
         let Self { inlet, disconnector, counters } = self;
+        inlet.traffic.parsed();
         // The library has already read the name once, and calls no handler if that fails.
         let Ok(Name(name)) = Name::from_message_parts(&socket, &mut value, &ack_id) else { return };
-        let Ok(ack) = AckSender::<LocalAdapter>::from_message_parts(&socket, &mut value, &ack_id);
+        let Ok(sender) =
+            AckSender::<LocalAdapter>::from_message_parts(&socket, &mut value, &ack_id);
         let (io, raw) = (SocketRef::<LocalAdapter>::from(socket), RawEvent(value));
         if let Some(event) = Event::from_name(&name) {
             counters.received(event);
+            let ack = Ack { sender, id: ack_id };
             let inbound = InboundEvent { event, raw, ack, received: Instant::now() };
             receive(inlet, disconnector, counters, &io, inbound);
         } else if !inlet.charge_unhandled(&raw, |warning| send_rate_limit_warning(&io, warning)) {
@@ -77,7 +81,7 @@ fn receive(
                 Envelope::Error(AckError::new(event.error_code(), "RATE_LIMIT_EXCEEDED"))
             };
             // A full send queue here means a flood, and the next event will disconnect the socket.
-            let _ = ack.send(&answer);
+            let _ = ack.sender.send(&answer);
         }
         Admission::Flood => disconnect_flooder(inlet, disconnector, io),
     }

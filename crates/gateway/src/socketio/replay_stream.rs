@@ -51,6 +51,9 @@ pub(super) struct ReplayStream<S> {
     /// Whether reads block until that frame has been written.
     waits_for_write: bool,
     reader: Option<Waker>,
+    /// The sizes of the library's buffers, which grow to the most that it has read or written at once and never shrink.
+    read_buffer: usize,
+    write_buffer: usize,
     /// Prevents the session from getting another WebSocket while this one is open.
     _guard: Option<WebSocketGuard>,
 }
@@ -86,8 +89,14 @@ impl<S> ReplayStream<S> {
             dropped,
             waits_for_write,
             reader: None,
+            read_buffer: 0,
+            write_buffer: 0,
             _guard: guard,
         }
+    }
+
+    pub(super) fn traffic(&self) -> &Traffic {
+        &self.traffic
     }
 
     /// Finds the length and the delay of the next frame, unless one is being read. Returns `false` if that needs more
@@ -118,6 +127,13 @@ impl<S> ReplayStream<S> {
     }
 }
 
+/// Counts the growth of one of the library's buffers.
+fn grow(size: &mut usize, needed: usize, traffic: &Traffic) {
+    if needed > *size {
+        traffic.account.keep(needed - std::mem::replace(size, needed));
+    }
+}
+
 impl<S: AsyncRead + Unpin> AsyncRead for ReplayStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -138,6 +154,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for ReplayStream<S> {
                 return Poll::Ready(Ok(()));
             }
             this.traffic.received();
+            grow(&mut this.read_buffer, this.traffic.read(chunk.filled().len()), &this.traffic);
             if chunk.filled().windows(PONG.len()).any(is_pong) {
                 this.traffic.ponged();
             }
@@ -191,12 +208,15 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ReplayStream<S> {
             return Poll::Ready(Ok(frame.len()));
         }
         ready!(self.poll_write_probe(context))?;
-        Pin::new(&mut self.stream).poll_write(context, bytes)
+        let this = &mut *self;
+        grow(&mut this.write_buffer, bytes.len(), &this.traffic);
+        let written = ready!(Pin::new(&mut this.stream).poll_write(context, bytes))?;
+        this.traffic.written(written);
+        Poll::Ready(Ok(written))
     }
 
-    /// The library flushes when it has written its whole queue, and so at a frame boundary.
+    /// The library flushes when it has written its whole buffer, and so at a frame boundary.
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.traffic.drained();
         if self.probe.is_empty() && self.traffic.take_probe() {
             self.probe = PING;
         }

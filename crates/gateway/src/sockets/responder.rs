@@ -12,11 +12,10 @@ use serverv2_battle::replica::{InputResult, SeatChoices};
 use serverv2_machine::{Posted, Reply, SessionKey};
 use serverv2_service::correspondence::invitation_code;
 use serverv2_service::{Error, Responder as _};
-use socketioxide::extract::AckSender;
 use tokio::sync::oneshot;
 
 use super::errors::ack_error;
-use super::send_queue::PendingAck;
+use super::send_queue::{Ack, PendingAck};
 use super::socket::LocalSocket;
 use super::wire::{AckError, Envelope, Status, unavailable_error};
 
@@ -38,7 +37,7 @@ impl Responder {
     pub(crate) fn new(
         socket: Arc<LocalSocket>,
         event: Event,
-        ack: AckSender,
+        ack: Ack,
     ) -> (Self, oneshot::Receiver<()>) {
         let (ack, answered) = PendingAck::new(ack);
         let span = EventSpan::start(event.name(), &socket.session.player);

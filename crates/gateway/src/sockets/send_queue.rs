@@ -17,7 +17,6 @@ use parking_lot::Mutex;
 use serde::ser::SerializeTuple;
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
-use serverv2_base::events::Push;
 use serverv2_machine::{PlayerId, SocketId};
 use serverv2_service::sockets::DisconnectReason;
 use socketioxide::extract::{AckSender, SocketRef};
@@ -44,26 +43,29 @@ thread_local! {
     static BATCHED_QUEUES: RefCell<Option<Vec<Arc<SendQueue>>>> = const { RefCell::new(None) };
 }
 
+/// The means to answer an event.
+pub(crate) struct Ack {
+    pub(crate) sender: AckSender,
+    /// `None` if the client wants no answer.
+    pub(crate) id: Option<i64>,
+}
+
 /// An ack that has not been sent yet.
 pub(super) struct PendingAck {
-    sender: AckSender,
+    ack: Ack,
     /// Dropped with the ack, which wakes the socket's task. For a buffered ack, that happens on the task's own runtime.
     _sent: oneshot::Sender<()>,
 }
 
 impl PendingAck {
     /// The returned receiver completes once the ack has been sent or dropped.
-    pub(super) fn new(sender: AckSender) -> (Self, oneshot::Receiver<()>) {
+    pub(super) fn new(ack: Ack) -> (Self, oneshot::Receiver<()>) {
         let (sent, receiver) = oneshot::channel();
-        (Self { sender, _sent: sent }, receiver)
-    }
-
-    fn send<T: Serialize>(self, answer: &T) -> Result<(), SendError> {
-        self.sender.send(answer)
+        (Self { ack, _sent: sent }, receiver)
     }
 }
 
-/// A buffered message.
+/// A serialised message.
 enum QueuedMessage {
     Event(Event),
     Ack(PendingAck, Box<RawValue>),
@@ -72,16 +74,26 @@ enum QueuedMessage {
 }
 
 enum Event {
-    /// A battle event with its single argument.
-    Battle(&'static str, Box<RawValue>),
+    /// An event with a single argument.
+    Single(&'static str, Box<RawValue>),
     Other(Box<str>, RawArguments),
 }
 
-impl Event {
-    fn emit(&self, io: &SocketRef) -> Result<(), SendError> {
+impl QueuedMessage {
+    /// Returns the length of the packet that the library makes of this, if it makes one.
+    fn packet_length(&self) -> Option<usize> {
+        let of_event = |name: &str, arguments: &[Box<RawValue>]| {
+            let arguments = arguments.iter().map(|it| ",".len() + it.get().len());
+            r#"42[""]"#.len() + name.len() + arguments.sum::<usize>()
+        };
         match self {
-            Self::Battle(name, argument) => io.emit(name, argument),
-            Self::Other(name, arguments) => io.emit(name, arguments),
+            Self::Event(Event::Single(name, it)) => Some(of_event(name, std::slice::from_ref(it))),
+            Self::Event(Event::Other(name, arguments)) => Some(of_event(name, &arguments.0)),
+            Self::Ack(pending, answer) => {
+                let digits = pending.ack.id?.checked_ilog10().unwrap_or(0) as usize + 1;
+                Some("43[]".len() + digits + answer.get().len())
+            }
+            Self::Pause => None,
         }
     }
 }
@@ -158,7 +170,7 @@ impl SendQueue {
     ) -> Arc<Self> {
         let (disconnect, buffer) = Default::default();
         let runtime = Handle::current();
-        Arc::new(Self {
+        let queue = Arc::new(Self {
             id,
             player,
             alias,
@@ -169,57 +181,37 @@ impl SendQueue {
             closed,
             buffer,
             runtime,
-        })
+        });
+        let weak = Arc::downgrade(&queue);
+        queue.traffic.account.on_eviction(move || {
+            weak.upgrade().inspect(|it| it.disconnect(DisconnectReason::SlowReader));
+        });
+        queue
     }
 
     pub(super) fn is_closed(&self) -> bool {
         self.closed.is_cancelled()
     }
 
-    /// Counts a packet towards the limit of unread ones.
-    fn count_unread(&self) {
-        if !self.traffic.try_queue() {
-            self.disconnect(DisconnectReason::SlowReader);
-        }
-    }
-
     /// Sends an event with one argument.
     pub(super) fn emit<T: Serialize>(self: &Arc<Self>, event: &'static str, argument: &T) {
-        if event != Push::BattleEvent.name() {
-            self.count_unread();
-        }
-        let serialised = || Some(Event::Battle(event, self.to_raw_json(argument)?));
-        if !self.try_buffer(|| serialised().map(QueuedMessage::Event)) {
-            self.send_event(|io| io.emit(event, argument), serialised);
+        if let Some(argument) = self.to_raw_json(argument) {
+            self.send(QueuedMessage::Event(Event::Single(event, argument)));
         }
     }
 
     /// Sends an event with a tuple of arguments.
     pub(super) fn emit_args<T: Serialize>(self: &Arc<Self>, event: &str, arguments: &T) {
-        self.count_unread();
-        let serialised = || {
-            let arguments = serde_json::from_str(self.to_raw_json(arguments)?.get()).ok()?;
-            Some(Event::Other(event.into(), RawArguments(arguments)))
-        };
-        self.send_event(|io| io.emit(event, arguments), serialised);
+        let json = self.to_raw_json(arguments);
+        if let Some(arguments) = json.and_then(|it| serde_json::from_str(it.get()).ok()) {
+            self.send(QueuedMessage::Event(Event::Other(event.into(), RawArguments(arguments))));
+        }
     }
 
     /// Sends the ack for an event.
     pub(super) fn send_ack<T: Serialize>(self: &Arc<Self>, ack: PendingAck, answer: &T) {
-        self.count_unread();
-        let mut ack = Some(ack);
-        if self.try_buffer(|| Some(QueuedMessage::Ack(ack.take()?, self.to_raw_json(answer)?))) {
-            return;
-        }
-        if let Some(ack) = ack {
-            let mut buffer = self.buffer.lock();
-            let before = self.flush_locked(&mut buffer);
-            let sent = before.and_then(|()| match self.alias {
-                Some(_) => self.to_raw_json(answer).map_or(Ok(()), |it| ack.send(&it)),
-                None => ack.send(answer),
-            });
-            drop(buffer);
-            self.handle_result(sent);
+        if let Some(answer) = self.to_raw_json(answer) {
+            self.send(QueuedMessage::Ack(ack, answer));
         }
     }
 
@@ -234,13 +226,7 @@ impl SendQueue {
 
     /// Holds all further events until a newer client has processed its queue ack.
     pub(super) fn pause(self: &Arc<Self>) {
-        if !self.try_buffer(|| Some(QueuedMessage::Pause)) {
-            let mut buffer = self.buffer.lock();
-            let before = self.flush_locked(&mut buffer);
-            self.start_pause(&mut buffer);
-            drop(buffer);
-            self.handle_result(before);
-        }
+        self.send(QueuedMessage::Pause);
     }
 
     fn start_pause(self: &Arc<Self>, buffer: &mut SendBuffer) {
@@ -268,45 +254,28 @@ impl SendQueue {
         self.handle_result(result);
     }
 
-    /// Buffers a message if this thread is inside [`batched`], and returns whether it is.
-    fn try_buffer(self: &Arc<Self>, message: impl FnOnce() -> Option<QueuedMessage>) -> bool {
-        let fits = BATCHED_QUEUES.with_borrow_mut(|held| {
-            let send_queues = held.as_mut()?;
-            let Some(message) = message() else { return Some(true) };
+    /// Sends a message after the buffered ones, or buffers it if this thread is inside [`batched`].
+    fn send(self: &Arc<Self>, message: QueuedMessage) {
+        if message.packet_length().is_some_and(|length| !self.traffic.try_queue(length)) {
+            return;
+        }
+        let is_batched = BATCHED_QUEUES.with_borrow_mut(|send_queues| {
+            let Some(send_queues) = send_queues else { return false };
             if !send_queues.iter().any(|send_queue| Arc::ptr_eq(send_queue, self)) {
                 send_queues.push(Arc::clone(self));
             }
-            let mut buffer = self.buffer.lock();
-            let fits = buffer.messages.len() < UNSENT_MESSAGES_MAX;
-            if fits {
-                buffer.messages.push(message);
-            }
-            Some(fits)
+            true
         });
-        if fits == Some(false) {
-            self.disconnect(DisconnectReason::SlowReader);
-        }
-        fits.is_some()
-    }
-
-    /// Sends an event after the buffered messages, or holds it during a pause.
-    fn send_event(
-        self: &Arc<Self>,
-        direct: impl FnOnce(&SocketRef) -> Result<(), SendError>,
-        serialised: impl FnOnce() -> Option<Event>,
-    ) {
         // The lock keeps concurrent senders in order. Sending only enqueues, so it is held briefly.
         let mut buffer = self.buffer.lock();
-        let before = self.flush_locked(&mut buffer);
-        let sent = before.and_then(|()| match &mut buffer.paused {
-            Some(paused) => {
-                serialised().map_or(Ok(()), |it| hold(paused, QueuedMessage::Event(it)))
+        let result = match is_batched {
+            true => hold(&mut buffer.messages, message),
+            false => {
+                self.flush_locked(&mut buffer).and_then(|()| self.enqueue(&mut buffer, message))
             }
-            None if self.alias.is_some() => serialised().map_or(Ok(()), |it| it.emit(&self.io)),
-            None => direct(&self.io),
-        });
+        };
         drop(buffer);
-        self.handle_result(sent);
+        self.handle_result(result);
     }
 
     fn flush(self: &Arc<Self>) {
@@ -317,28 +286,36 @@ impl SendQueue {
     /// Enqueues all buffered messages on the socket, stopping at the first failure.
     fn flush_locked(self: &Arc<Self>, buffer: &mut SendBuffer) -> Result<(), SendError> {
         let mut all = std::mem::take(&mut buffer.messages);
-        let result = all.drain(..).try_for_each(|message| match message {
-            QueuedMessage::Ack(ack, answer) => ack.send(&answer),
-            QueuedMessage::Pause => {
-                self.start_pause(buffer);
-                Ok(())
-            }
-            QueuedMessage::Event(event) => match &mut buffer.paused {
-                Some(paused) => hold(paused, QueuedMessage::Event(event)),
-                None => event.emit(&self.io),
-            },
-        });
+        let result = all.drain(..).try_for_each(|message| self.enqueue(buffer, message));
         // Reuse the allocation, unless it is that of a burst.
         all.shrink_to(RETAINED_CAPACITY);
         buffer.messages = all;
         result
     }
 
+    /// Enqueues a message on the socket, or holds an event during a pause.
+    fn enqueue(
+        self: &Arc<Self>,
+        buffer: &mut SendBuffer,
+        message: QueuedMessage,
+    ) -> Result<(), SendError> {
+        match (message, &mut buffer.paused) {
+            (QueuedMessage::Ack(pending, answer), _) => pending.ack.sender.send(&answer),
+            (QueuedMessage::Pause, _) => {
+                self.start_pause(buffer);
+                Ok(())
+            }
+            (event, Some(paused)) => hold(paused, event),
+            (QueuedMessage::Event(Event::Single(name, it)), None) => self.io.emit(name, &it),
+            (QueuedMessage::Event(Event::Other(name, it)), None) => self.io.emit(name, &it),
+        }
+    }
+
     fn handle_result(&self, result: Result<(), SendError>) {
         match result {
             Ok(()) => {}
             Err(SendError::Socket(SocketError::InternalChannelFull)) => {
-                self.disconnect(DisconnectReason::SlowReader);
+                self.traffic.account.evict();
             }
             Err(error) => {
                 debug!(socket.id = %self.id, %error, "message not sent: the socket is closing");
@@ -378,11 +355,11 @@ impl SendQueue {
     }
 }
 
-/// Holds an event until the pause ends.
-fn hold(paused: &mut Vec<QueuedMessage>, message: QueuedMessage) -> Result<(), SendError> {
-    if paused.len() >= UNSENT_MESSAGES_MAX {
+/// Holds a message until its batch or the pause ends.
+fn hold(held: &mut Vec<QueuedMessage>, message: QueuedMessage) -> Result<(), SendError> {
+    if held.len() >= UNSENT_MESSAGES_MAX {
         return Err(SendError::Socket(SocketError::InternalChannelFull));
     }
-    paused.push(message);
+    held.push(message);
     Ok(())
 }

@@ -9,13 +9,17 @@ use std::time::{Duration, Instant};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
+use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_util::sync::CancellationToken;
+
+use crate::net::buffers::Account;
 
 /// Timeout from opening the transport to the CONNECT packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum number of packets other than `battleEvent`s that a client has not read. Beyond that, it is disconnected.
-pub const UNSENT_PACKETS_MAX: usize = 1_024;
-/// The same limit for all packets. It has room for three calls of scripted rules with the most messages.
+/// Maximum number of bytes that a client has not read, besides the largest packet, so that a view of any size can be
+/// sent. Beyond that, the client is disconnected.
+pub const UNSENT_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// The same limit in packets. It has room for three calls of scripted rules with the most messages.
 pub const UNSENT_MESSAGES_MAX: usize = 32_768;
 /// Number of bytes of a packet that [`Traffic::delay_for`] needs.
 pub(crate) const PACKET_HEAD_BYTES: usize = 4;
@@ -30,10 +34,25 @@ pub(crate) struct Traffic {
     /// Time of the Engine.IO ping that has yet to be answered.
     probed_at: Mutex<Option<Instant>>,
     round_trip: Mutex<Option<Duration>>,
-    unread_packets: AtomicUsize,
+    unsent: Mutex<Unsent>,
+    unparsed: AtomicUsize,
+    /// All memory that is held for the session.
+    pub(crate) account: Arc<Account>,
     has_sent_connect: AtomicBool,
     is_connected: AtomicBool,
     answered: CancellationToken,
+}
+
+/// The packets that the transport has not taken, measured as WebSocket frames, because a session may be upgraded.
+#[derive(Default)]
+struct Unsent {
+    bytes: usize,
+    /// The largest since there were none.
+    largest: usize,
+}
+
+fn frame_bytes(packet_length: usize) -> usize {
+    FrameHeader::default().len(packet_length as u64) + packet_length
 }
 
 impl Traffic {
@@ -75,14 +94,43 @@ impl Traffic {
         *self.round_trip.lock()
     }
 
-    /// Counts a packet for the client. Returns `false` if it exceeds [`UNSENT_PACKETS_MAX`].
-    pub(crate) fn try_queue(&self) -> bool {
-        self.unread_packets.fetch_add(1, Relaxed) < UNSENT_PACKETS_MAX
+    /// Counts a packet of this length for the client. After `false`, the client is being disconnected, and neither this
+    /// packet nor a later one may be sent.
+    pub(crate) fn try_queue(&self, length: usize) -> bool {
+        let (mut unsent, bytes) = (self.unsent.lock(), frame_bytes(length));
+        unsent.bytes += bytes;
+        unsent.largest = unsent.largest.max(bytes);
+        if unsent.bytes.saturating_sub(unsent.largest) > UNSENT_BYTES_MAX {
+            self.account.evict();
+        }
+        self.account.add(bytes)
     }
 
-    /// Records that the transport has taken the queued packets.
-    pub(crate) fn drained(&self) {
-        self.unread_packets.store(0, Relaxed);
+    /// Records that a WebSocket has written these bytes.
+    pub(crate) fn written(&self, bytes: usize) {
+        let mut unsent = self.unsent.lock();
+        // The library's own packets and the rate limits' answers are small, and were not counted.
+        let bytes = bytes.min(unsent.bytes);
+        unsent.bytes -= bytes;
+        if unsent.bytes == 0 {
+            unsent.largest = 0;
+        }
+        self.account.remove(bytes);
+    }
+
+    /// Records that a poll has taken packets of these lengths.
+    pub(crate) fn polled(&self, lengths: impl Iterator<Item = usize>) {
+        self.written(lengths.map(frame_bytes).sum());
+    }
+
+    /// Records bytes from a WebSocket, and returns how many have arrived since the last whole event.
+    pub(crate) fn read(&self, bytes: usize) -> usize {
+        self.unparsed.fetch_add(bytes, Relaxed) + bytes
+    }
+
+    /// Records that a whole event has arrived.
+    pub(crate) fn parsed(&self) {
+        self.unparsed.store(0, Relaxed);
     }
 
     /// Records the answer to a CONNECT packet.
@@ -117,5 +165,19 @@ impl Traffic {
             }
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_packet_of_any_size_fits_and_none_follows_one_that_did_not() {
+        let traffic = Traffic::default();
+        assert!(traffic.try_queue(3 * UNSENT_BYTES_MAX) && traffic.try_queue(UNSENT_BYTES_MAX / 2));
+        assert!(!traffic.try_queue(UNSENT_BYTES_MAX / 2));
+        traffic.written(usize::MAX);
+        assert!(!traffic.try_queue(1));
     }
 }

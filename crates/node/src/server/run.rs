@@ -194,7 +194,7 @@ fn serve(
     service: &Router,
     draining: &CancellationToken,
 ) -> Option<impl Future<Output = ()> + Send + 'static> {
-    if let Err(error) = stream.set_nodelay(true).and_then(|()| net::enable_keepalive(&stream)) {
+    if let Err(error) = net::set_options(&stream) {
         debug!(%error, "a client disconnected before it was served");
     }
     let stream = connections.admit(stream, peer)?;
@@ -270,7 +270,7 @@ pub(crate) async fn serve_http<S>(
             if response.status() != StatusCode::SWITCHING_PROTOCOLS {
                 handle.finish_request();
             }
-            Ok::<_, Infallible>(response)
+            Ok::<_, Infallible>(response.map(|body| handle.count_response(body)))
         }
     });
     let connection = http1::Builder::new()

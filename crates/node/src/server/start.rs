@@ -25,7 +25,7 @@ use serverv2_stores::reports::{self, LocalReports};
 use tokio::time::sleep;
 
 use super::prepare::Prepared;
-use super::rehearsal;
+use super::{bounds, rehearsal};
 use crate::app::bodies::BodyBudget;
 use crate::app::rates::RateLimits;
 use crate::app::{App, Components};
@@ -123,7 +123,7 @@ async fn assemble(
     }));
     engines.fetch_from(Box::new(move |pack, part| packs::stored_part(&pack_source, pack, part)));
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
-    packs::bounds::start(&settings);
+    bounds::start(&settings);
     tokio::spawn(packs::engines::watch(cluster.clone()));
     tokio::spawn(packs::run(cluster.clone(), engines.clone(), settings.data_dir.clone()));
     let history = Arc::<History>::default();
