@@ -71,8 +71,13 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "most_messages_per_call_reach_a_reader_and_overflow_a_non_reader",
     ),
     (
-        "Packets queued for one client, without `battleEvent`s",
-        "polling_player_who_never_polls_is_disconnected_and_loses",
+        "Size of the packets queued for one client, without the largest",
+        "only_unread_bytes_count_towards_the_limit_on_either_transport",
+    ),
+    ("Size of the events behind which another is queued", "few_large_events_fill_an_inbox"),
+    (
+        "Memory for all clients, in percent of the [node's limit](../deploy.md#resource-limits)",
+        "slow_spectators_are_disconnected_before_memory_runs_out_and_nobody_else_is",
     ),
     (
         "Time without any traffic from a client",
