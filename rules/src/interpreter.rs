@@ -220,7 +220,7 @@ fn native_json<'js>(
     {
         let writer = writer.clone();
         let function = move |value: Value<'js>, battle: u64, Coerced(name): Coerced<String>| {
-            writer.upgrade()?.try_borrow_mut().ok()?.write(value, (battle, name), purpose)
+            writer.upgrade()?.try_borrow_mut().ok()?.write(&value, (battle, name), purpose)
         };
         native.set(name, Function::new(ctx.clone(), function)?)?;
     }

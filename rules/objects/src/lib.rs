@@ -34,6 +34,13 @@ impl<'js> Keys<'js> {
         Ok(Self { table: NonNull::new(table).ok_or(Error::Exception)?, ctx: ctx.clone(), len })
     }
 
+    /// Whether these are an object's keys, in order.
+    #[inline]
+    fn are_all_of(&self, object: &Value<'js>) -> bool {
+        // Without memory for the keys, the exception is raised again by the caller's next attempt.
+        Self::of(object).is_ok_and(|own| own == *self)
+    }
+
     #[inline]
     fn entries(&self) -> &[qjs::JSPropertyEnum] {
         // SAFETY: QuickJS has initialised this many entries, and this value owns them.
@@ -105,6 +112,21 @@ struct Kind<'js> {
 }
 
 impl<'js> Kind<'js> {
+    #[inline]
+    fn has(&self, value: &Value<'js>) -> bool {
+        let ctx = value.ctx().as_raw().as_ptr();
+        if class_of(value) != self.class {
+            return false;
+        }
+        // SAFETY: the value belongs to the context and is no proxy, and the caller owns the returned prototype.
+        unsafe {
+            let prototype = qjs::JS_GetPrototype(ctx, value.as_raw());
+            let has_prototype = is_same(&prototype, &self.prototype);
+            qjs::JS_FreeValue(ctx, prototype);
+            has_prototype
+        }
+    }
+
     fn of(sample: &Object<'js>) -> Result<Self> {
         Ok(Self {
             class: class_of(sample),
@@ -138,6 +160,27 @@ impl<'js> Reader<'js> {
             || self.object.prototype.contains_key(PredefinedAtom::ToJSON)?)
     }
 
+    /// Whether a value is a plain object, none of it frozen, with exactly these keys and values. It is much quicker than
+    /// [`Self::read`].
+    pub fn has_members<'a>(
+        &self,
+        value: &Value<'js>,
+        keys: &Keys<'js>,
+        values: impl Iterator<Item = &'a Value<'js>>,
+    ) -> bool
+    where
+        'js: 'a,
+    {
+        self.object.has(value)
+            && is_extensible(value)
+            && keys.are_all_of(value)
+            && keys.entries().iter().zip(values).all(|(key, known)| {
+                let is_known =
+                    |found: &qjs::JSValue, flags| flags == ORDINARY && is_same(found, known);
+                with_property(value, key.atom, is_known) == Some(true)
+            })
+    }
+
     /// Appends the values of an object's properties, or an array's items.
     ///
     /// Returns `None` for any other class or prototype, a getter, a property that is not enumerable, and an array with holes or
@@ -147,63 +190,82 @@ impl<'js> Reader<'js> {
         value: &Value<'js>,
         values: &mut Vec<Value<'js>>,
     ) -> Result<Option<Layout<'js>>> {
-        let class = class_of(value);
-        let is_array = class == self.array.class;
-        let kind = if is_array { &self.array } else { &self.object };
-        if class != kind.class {
+        let is_array = self.array.has(value);
+        if !is_array && !self.object.has(value) {
             return Ok(None);
         }
-        let (ctx, raw) = (value.ctx().as_raw().as_ptr(), value.as_raw());
-        // SAFETY: the value belongs to the context, and the caller owns the returned prototype.
-        let (prototype, is_extensible) = unsafe {
-            (owned(value.ctx(), qjs::JS_GetPrototype(ctx, raw))?, qjs::JS_IsExtensible(ctx, raw))
-        };
-        if prototype != *kind.prototype.as_value() {
-            return Ok(None);
-        }
-        let keys = Keys::of(value)?;
+        let (ctx, keys) = (value.ctx(), Keys::of(value)?);
         let (mut entries, mut flags) = (keys.entries(), ORDINARY);
         if is_array {
             // Indexes come first, and `length` is the oldest of the other keys.
             let Some((last, indexes)) = entries.split_last() else { return Ok(None) };
-            let (length, length_flags) = property(value, last.atom)?;
-            if last.atom != PredefinedAtom::Length as u32
-                || length.as_int().and_then(|it| usize::try_from(it).ok()) != Some(indexes.len())
-            {
+            let is_dense = with_property(value, last.atom, |length, own_flags| {
+                flags &= own_flags | !qjs::JS_PROP_WRITABLE.cast_signed();
+                // SAFETY: this only reads the value, and follows no pointer.
+                let (tag, number) =
+                    unsafe { (qjs::JS_VALUE_GET_TAG(*length), qjs::JS_VALUE_GET_INT(*length)) };
+                tag == qjs::JS_TAG_INT && usize::try_from(number) == Ok(indexes.len())
+            });
+            if last.atom != PredefinedAtom::Length as u32 || is_dense != Some(true) {
                 return Ok(None);
             }
             entries = indexes;
-            flags &= length_flags | !qjs::JS_PROP_WRITABLE.cast_signed();
         }
         for entry in entries {
-            let (member, own_flags) = property(value, entry.atom)?;
-            flags &= own_flags;
-            values.push(member);
+            let push = |found: &qjs::JSValue, own_flags| {
+                flags &= own_flags;
+                // SAFETY: the value is alive and belongs to the context, and the new reference is ours.
+                values.push(unsafe {
+                    Value::from_raw(ctx.clone(), qjs::JS_DupValue(ctx.as_raw().as_ptr(), *found))
+                });
+            };
+            with_property(value, entry.atom, push).ok_or(Error::Exception)?;
         }
-        let is_mutable = flags == ORDINARY && is_extensible == 1;
+        let is_mutable = flags == ORDINARY && is_extensible(value);
         Ok((flags & ENUMERABLE != 0)
             .then(|| Layout { keys: (!is_array).then_some(keys), is_mutable }))
     }
 }
 
-/// Returns the value and the flags of an own property. An accessor has no flags.
+/// The object must be no proxy.
 #[inline]
-fn property<'js>(object: &Value<'js>, key: qjs::JSAtom) -> Result<(Value<'js>, i32)> {
-    let (ctx, mut found) = (object.ctx(), MaybeUninit::<qjs::JSPropertyDescriptor>::uninit());
+fn is_extensible(object: &Value<'_>) -> bool {
+    // SAFETY: the value belongs to its context.
+    unsafe { qjs::JS_IsExtensible(object.ctx().as_raw().as_ptr(), object.as_raw()) == 1 }
+}
+
+/// Whether two values have the same bits.
+#[inline]
+fn is_same(raw: &qjs::JSValue, value: &Value<'_>) -> bool {
+    // SAFETY: this only reads the two values, and follows no pointer.
+    let bits = |it| unsafe { (qjs::JS_VALUE_GET_TAG(it), qjs::JS_VALUE_GET_FLOAT64(it).to_bits()) };
+    bits(*raw) == bits(value.as_raw())
+}
+
+/// Lends the value of an own property to `look`, with its flags. An accessor has no flags.
+#[inline(always)]
+fn with_property<T>(
+    object: &Value<'_>,
+    key: qjs::JSAtom,
+    look: impl FnOnce(&qjs::JSValue, i32) -> T,
+) -> Option<T> {
+    let (ctx, mut found) =
+        (object.ctx().as_raw().as_ptr(), MaybeUninit::<qjs::JSPropertyDescriptor>::uninit());
     // SAFETY: the object and the key belong to the context. A result of 1 means that the descriptor is initialised, and that
-    // the caller owns its three values, of which only an accessor's getter and setter need freeing.
+    // the caller owns its three values, of which the getter and the setter are undefined unless it is an accessor.
     unsafe {
-        if qjs::JS_GetOwnProperty(ctx.as_raw().as_ptr(), found.as_mut_ptr(), object.as_raw(), key)
-            != 1
-        {
-            return Err(Error::Exception);
+        if qjs::JS_GetOwnProperty(ctx, found.as_mut_ptr(), object.as_raw(), key) != 1 {
+            return None;
         }
-        let qjs::JSPropertyDescriptor { mut flags, value, getter, setter } = found.assume_init();
-        if flags & qjs::JS_PROP_TMASK.cast_signed() != 0 {
-            drop((owned(ctx, getter), owned(ctx, setter)));
-            flags = 0;
+        let found = found.assume_init_ref();
+        let is_accessor = found.flags & qjs::JS_PROP_TMASK.cast_signed() != 0;
+        let result = look(&found.value, if is_accessor { 0 } else { found.flags });
+        if is_accessor {
+            qjs::JS_FreeValue(ctx, found.getter);
+            qjs::JS_FreeValue(ctx, found.setter);
         }
-        Ok((Value::from_raw(ctx.clone(), value), flags))
+        qjs::JS_FreeValue(ctx, found.value);
+        Some(result)
     }
 }
 

@@ -54,7 +54,7 @@ impl<'js> JsonWriter<'js> {
     /// Writes the next version of one of a battle's documents.
     pub(super) fn write(
         &mut self,
-        value: Value<'js>,
+        value: &Value<'js>,
         (battle, name): (u64, String),
         purpose: Purpose,
     ) -> Option<Value<'js>> {

@@ -47,7 +47,7 @@ fn text_of(value: &Value<'_>) -> String {
 /// Writes a document. Returns what the host gets, and the attachment.
 fn write<'js>(
     writer: &mut JsonWriter<'js>,
-    value: Value<'js>,
+    value: &Value<'js>,
     purpose: Purpose,
 ) -> Option<(Value<'js>, String)> {
     let name = if purpose == Purpose::State { "state" } else { "0" };
@@ -63,7 +63,7 @@ proptest! {
     ) {
         with_writer(|ctx, writer| {
             let edit: Function<'_> = ctx.eval(EDIT).unwrap();
-            let first = || ctx.json_parse(r#"{"b":[[1],{"a":{}},[],2,"c"],"a":{"b":[0],"2":1,"":[]}}"#).unwrap();
+            let first = || ctx.json_parse(r#"{"b":[[1],{"a":{}},[],2,"c"],"2":{"a":1,"b":"c"},"a":{"b":[0],"2":1,"":[]}}"#).unwrap();
             let (mut copied, mut parsed, mut bases) = (first(), first(), Bases::default());
             for mut edits in steps {
                 edits.iter_mut().for_each(|it| it[0] %= 13);
@@ -73,13 +73,13 @@ proptest! {
                 let state = edited(copied);
                 (parsed, copied) = (ctx.json_parse(&*expected).unwrap(), ctx.json_parse(&*expected).unwrap());
                 assert_eq!(text_of(&ctx.json_stringify(state.clone()).unwrap().unwrap()), expected);
-                if let Some((text, _)) = write(writer, state.clone(), Purpose::Text) {
+                if let Some((text, _)) = write(writer, &state, Purpose::Text) {
                     assert_eq!(text_of(&text), expected);
                 }
-                if let Some((_, reply)) = write(writer, state.clone(), Purpose::View) {
+                if let Some((_, reply)) = write(writer, &state, Purpose::View) {
                     assert_eq!(bases.detach(&mut reply.into()).unwrap().views["0"].text(), Some(&*expected));
                 }
-                if let Some((copy, reply)) = write(writer, state, Purpose::State) {
+                if let Some((copy, reply)) = write(writer, &state, Purpose::State) {
                     assert_eq!(*bases.detach(&mut reply.into()).unwrap().state.unwrap().0, expected);
                     copied = copy;
                 }
@@ -92,7 +92,7 @@ proptest! {
 fn only_an_unchanged_object_keeps_its_identity() {
     with_writer(|ctx, writer| {
         let mut step = |code: &str| {
-            let (copy, _) = write(writer, ctx.eval(code).unwrap(), Purpose::State).unwrap();
+            let (copy, _) = write(writer, &ctx.eval(code).unwrap(), Purpose::State).unwrap();
             ctx.globals().set("state", copy).unwrap();
         };
         step("({ cells: [{ owner: null }, { owner: null }] })");
@@ -109,7 +109,7 @@ fn usual_edits_of_a_large_state_give_short_patches() {
     with_writer(|ctx, writer| {
         let mut step = |code: &str| {
             let state = ctx.eval(format!("{code}; state")).unwrap();
-            let (copy, reply) = write(writer, state, Purpose::State).unwrap();
+            let (copy, reply) = write(writer, &state, Purpose::State).unwrap();
             ctx.globals().set("state", copy).unwrap();
             reply.len()
         };
@@ -146,7 +146,7 @@ fn what_stringify_might_write_differently_is_left_to_it() {
             "Object.setPrototypeOf(new Number(1), Object.prototype)",
             "Array.prototype.toJSON = () => 1; []",
         ] {
-            assert!(write(writer, ctx.eval(code).unwrap(), Purpose::Text).is_none(), "{code}");
+            assert!(write(writer, &ctx.eval(code).unwrap(), Purpose::Text).is_none(), "{code}");
         }
     });
 }

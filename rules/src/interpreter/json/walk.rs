@@ -31,6 +31,8 @@ struct Members<'js> {
     /// `None` for an array.
     keys: Option<Keys<'js>>,
     all: Vec<Known<'js>>,
+    /// Whether every member has a text, and none is an array or object.
+    is_flat: bool,
 }
 
 impl<'js> Known<'js> {
@@ -78,7 +80,7 @@ impl<'a, 'js> Walk<'a, 'js> {
     }
 
     /// Returns the patch, or `None` if the value is not plain data. `known` is then useless.
-    pub(super) fn run(mut self, known: &mut Known<'js>, value: Value<'js>) -> Option<String> {
+    pub(super) fn run(mut self, known: &mut Known<'js>, value: &Value<'js>) -> Option<String> {
         let ctx = value.ctx().clone();
         let inherits = self.reader.inherits_to_json().map_err(Stop::from);
         match inherits.and_then(|it| require(!it)).and_then(|()| self.visit(known, 0, value, 0)) {
@@ -91,33 +93,45 @@ impl<'a, 'js> Walk<'a, 'js> {
     }
 
     /// Replaces a value whose old text begins at `at`. Returns whether its copy is the value itself.
-    #[inline]
+    #[inline(always)]
     fn visit(
         &mut self,
         known: &mut Known<'js>,
         at: usize,
-        value: Value<'js>,
+        value: &Value<'js>,
         depth: usize,
     ) -> Result<bool, Stop> {
-        if value.is_object() {
-            self.visit_members(known, at, value, depth)
-        } else if known.len > 0 && known.value == value {
-            Ok(true)
-        } else {
-            self.write_scalar(known, at, value)
+        let is_identical = known.value == *value;
+        if !value.is_object() {
+            return match is_identical && known.len > 0 {
+                true => Ok(true),
+                false => self.write_scalar(known, at, value.clone()),
+            };
         }
+        // Most of a large document is small objects that have not changed.
+        if let Some(Members { keys: Some(keys), all, is_flat: true }) = known.inner.as_deref()
+            && (is_identical || !self.copies)
+            && self.reader.has_members(value, keys, all.iter().map(Known::value))
+        {
+            self.values += all.len();
+            if !is_identical {
+                known.value = value.clone();
+            }
+            return Ok(true);
+        }
+        self.visit_members(known, at, value, depth)
     }
 
     fn visit_members(
         &mut self,
         known: &mut Known<'js>,
         at: usize,
-        object: Value<'js>,
+        object: &Value<'js>,
         depth: usize,
     ) -> Result<bool, Stop> {
         let mut values = self.spare.pop().unwrap_or_default();
         let Layout { keys, is_mutable } =
-            self.reader.read(&object, &mut values)?.ok_or(Stop::NotPlain)?;
+            self.reader.read(object, &mut values)?.ok_or(Stop::NotPlain)?;
         self.values += values.len();
         // The limits also end a cycle, and a value that has one object in very many places.
         require(depth < DEPTH_MAX && self.values <= VALUES_MAX)?;
@@ -125,11 +139,12 @@ impl<'a, 'js> Walk<'a, 'js> {
         let members = known.inner.get_or_insert_default();
         // The punctuation and the keys stay, as long as every member does.
         let mut keeps_leads = !members.align(object.ctx(), keys, &values) && !is_new;
-        let mut is_reused = is_mutable && known.value == object;
-        let Members { keys, all } = &mut **members;
+        let mut is_reused = is_mutable && known.value == *object;
+        let Members { keys, all, is_flat } = &mut **members;
+        *is_flat = values.iter().all(|it| !it.is_object() && !it.is_undefined());
         let [open, close] = if keys.is_some() { *b"{}" } else { *b"[]" };
         let (mut cursor, mut len) = (at, 0);
-        for (index, (member, value)) in all.iter_mut().zip(values.drain(..)).enumerate() {
+        for (index, (member, value)) in all.iter_mut().zip(&values).enumerate() {
             let start = cursor + member.lead as usize;
             let end = start + member.len as usize;
             if value.is_undefined() && keys.is_some() {
@@ -151,6 +166,7 @@ impl<'a, 'js> Walk<'a, 'js> {
             }
             cursor = end;
         }
+        values.clear();
         self.spare.push(values);
         let end = at + known.len as usize;
         if keeps_leads {
@@ -164,7 +180,7 @@ impl<'a, 'js> Walk<'a, 'js> {
         is_reused &= self.patch.changes() == changes;
         known.value = match self.copies && !is_reused {
             true => build(object.ctx(), keys.as_ref(), all.iter().map(Known::value))?,
-            false => object,
+            false => object.clone(),
         };
         Ok(is_reused)
     }
