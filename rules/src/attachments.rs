@@ -2,9 +2,9 @@
 //!
 //! An attachment is a NUL byte, which JSON never has, its name, a colon and the update. The name is `state`, or a viewer's.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::call::Views;
 use crate::lazy_json::LazyJson;
 use crate::patch;
 
@@ -20,14 +20,14 @@ pub(crate) fn push(attachments: &mut String, name: &str, update: &str) {
 pub struct Attached {
     /// The JSON of the state, and the patch that has made it.
     pub(crate) state: Option<(Arc<String>, Option<String>)>,
-    pub(crate) views: Views,
+    pub(crate) views: BTreeMap<String, LazyJson>,
 }
 
 /// The last attachment of each name that a runner has sent for one battle.
 #[derive(Default)]
 pub(crate) struct Bases {
     state: Arc<String>,
-    views: Views,
+    views: BTreeMap<String, LazyJson>,
 }
 
 impl Bases {
