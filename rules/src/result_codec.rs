@@ -15,8 +15,9 @@ use crate::patch;
 
 const WHOLE_FORMAT: u8 = 1;
 const PATCH_FORMAT: u8 = 2;
-/// Maximum size of a stored patch. Compression finds what a longer one has in common with the state.
-const PATCH_BYTES_MAX: usize = 512;
+/// Maximum size of a result with a patch. A longer one may repeat parts of the state, as in a message, and these cost a
+/// player's share of the results nothing only if the state is in the prefix.
+const PATCHED_BYTES_MAX: usize = 256;
 /// A patch is stored only if the state is this many times as large.
 const PATCH_GAIN_MIN: usize = 8;
 /// The window covers two documents of the maximum size.
@@ -50,18 +51,16 @@ pub fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
     (document.len() <= DOCUMENT_BYTES_MAX).then(|| compress(WHOLE_FORMAT, previous, document))?
 }
 
-/// Like [`encode`], but stores this patch in place of the state if it is short, and is one of the previous state.
+/// Like [`encode`], but stores this patch in place of the state if it is one of the previous state, and the result is short.
 pub fn encode_with_patch(previous: &str, document: &str, patch: &str) -> Option<Vec<u8>> {
-    match split(previous).zip(split(document)) {
-        Some(((previous_head, base), (head, state)))
-            if patch.len() <= PATCH_BYTES_MAX.min(state.len() / PATCH_GAIN_MIN)
-                && document.len() <= DOCUMENT_BYTES_MAX
-                && patch::fits(patch, base) =>
-        {
-            compress(PATCH_FORMAT, previous_head, &[head, patch].concat())
-        }
-        _ => encode(previous, document),
-    }
+    let patched = || {
+        let ((previous_head, base), (head, state)) = split(previous).zip(split(document))?;
+        let is_worthwhile = patch.len() <= state.len() / PATCH_GAIN_MIN
+            && document.len() <= DOCUMENT_BYTES_MAX
+            && patch::fits(patch, base);
+        is_worthwhile.then(|| compress(PATCH_FORMAT, previous_head, &[head, patch].concat()))?
+    };
+    patched().filter(|it| it.len() <= PATCHED_BYTES_MAX).or_else(|| encode(previous, document))
 }
 
 fn compress(format: u8, previous: &str, document: &str) -> Option<Vec<u8>> {
@@ -159,6 +158,14 @@ mod tests {
             assert_eq!((result[0], decode(previous, &result)), (format, Some(after.clone())));
         }
         assert_eq!(decode(&other, &encode_with_patch(&before, &after, &patch).unwrap()), None);
+    }
+
+    #[test]
+    fn reply_that_repeats_the_state_takes_few_bytes() {
+        let state: String = (0..1_000).map(|cell| format!("{:x},", chain(0, cell))).collect();
+        let (before, after) = (format!("1\n{{}}\n{state}"), format!("2\n{state}\n{state}"));
+        let result = encode_with_patch(&before, &after, &patch::empty(&state)).unwrap();
+        assert!(result.len() < 100, "{} bytes", result.len());
     }
 
     #[test]
