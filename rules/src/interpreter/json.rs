@@ -1,7 +1,7 @@
 //! Keeps the JSON of each battle's state and views up to date, and writes only what has changed.
 //!
 //! `JSON.stringify` is the reference. Whatever it might write differently, such as a class, a getter or a `toJSON`, gives
-//! `None` here, and the host then calls it.
+//! `None` here, and the host then calls it. So does a document that is too large.
 
 use rquickjs::{Ctx, Value};
 use rustc_hash::FxHashMap;
@@ -11,6 +11,10 @@ use self::walk::{Known, Walk};
 use crate::{attachments, patch};
 
 mod walk;
+
+/// Maximum number of values in one document, and in all of an interpreter. Each takes about 50 bytes.
+const DOCUMENT_VALUES_MAX: usize = 100_000;
+const VALUES_MAX: usize = 1_000_000;
 
 /// What the host wants of a value.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,6 +33,7 @@ struct Document<'js> {
     purpose: Purpose,
     text: String,
     known: Known<'js>,
+    values: usize,
 }
 
 /// The writer of one interpreter.
@@ -37,7 +42,9 @@ pub(super) struct JsonWriter<'js> {
     reader: Reader<'js>,
     /// By battle.
     documents: FxHashMap<u64, Vec<Document<'js>>>,
-    /// Those of the current call, and its battle.
+    /// The number of values in all documents.
+    values: usize,
+    /// The attachments of the current call, and its battle.
     attachments: Option<(u64, String)>,
 }
 
@@ -47,6 +54,7 @@ impl<'js> JsonWriter<'js> {
             ctx: ctx.clone(),
             reader: Reader::new(ctx)?,
             documents: FxHashMap::default(),
+            values: 0,
             attachments: None,
         })
     }
@@ -63,16 +71,26 @@ impl<'js> JsonWriter<'js> {
         let mut document =
             match documents.iter().position(|it| it.name == name && it.purpose == purpose) {
                 Some(at) => documents.swap_remove(at),
-                None => {
-                    Document { name, purpose, text: String::new(), known: Known::absent(&self.ctx) }
-                }
+                None => Document {
+                    name,
+                    purpose,
+                    text: String::new(),
+                    known: Known::absent(&self.ctx),
+                    values: 0,
+                },
             };
+        self.values -= document.values;
         let is_state = purpose == Purpose::State;
         if is_state && !value.is_object() {
             return None;
         }
-        let walk = Walk::new(&self.reader, &document.text, is_state);
-        let patch = walk.run(&mut document.known, value)?;
+        let walk = Walk::new(
+            &self.reader,
+            &document.text,
+            is_state,
+            DOCUMENT_VALUES_MAX.min(VALUES_MAX.saturating_sub(self.values)),
+        );
+        let (patch, values) = walk.run(&mut document.known, value)?;
         let is_first = document.text.is_empty();
         if !patch::is_empty(&patch) {
             document.text = patch::apply(&patch, &document.text)?;
@@ -90,7 +108,8 @@ impl<'js> JsonWriter<'js> {
             let (_, all) = self.attachments.get_or_insert_with(|| (battle, String::new()));
             attachments::push(all, &document.name, update);
         }
-        documents.push(document);
+        self.values += values;
+        documents.push(Document { values, ..document });
         Some(result)
     }
 
@@ -104,7 +123,8 @@ impl<'js> JsonWriter<'js> {
     }
 
     pub(super) fn forget(&mut self, battle: u64) {
-        self.documents.remove(&battle);
+        let documents = self.documents.remove(&battle).unwrap_or_default();
+        self.values -= documents.iter().map(|it| it.values).sum::<usize>();
     }
 }
 

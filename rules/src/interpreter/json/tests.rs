@@ -150,3 +150,20 @@ fn what_stringify_might_write_differently_is_left_to_it() {
         }
     });
 }
+
+#[test]
+fn documents_of_all_battles_share_one_bound() {
+    with_writer(|ctx, writer| {
+        let value = ctx.eval("[1, 2, 3]").unwrap();
+        writer.values = VALUES_MAX - 4;
+        for (battle, is_written) in [(1, true), (1, true), (2, false)] {
+            assert_eq!(
+                writer.write(&value, (battle, "0".into()), Purpose::Text).is_some(),
+                is_written
+            );
+            assert_eq!(writer.values, VALUES_MAX - 1);
+        }
+        writer.forget(1);
+        assert!(writer.write(&value, (2, "0".into()), Purpose::Text).is_some());
+    });
+}

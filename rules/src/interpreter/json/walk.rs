@@ -12,9 +12,6 @@ use crate::lazy_json::DEPTH_MAX;
 use crate::patch::PatchBuilder;
 use crate::result_codec::DOCUMENT_BYTES_MAX;
 
-/// Maximum number of values in a document. Each takes about 50 bytes here.
-const VALUES_MAX: usize = 250_000;
-
 /// A value as it was written.
 pub(super) struct Known<'js> {
     /// An array or object may have changed since.
@@ -66,7 +63,9 @@ pub(super) struct Walk<'a, 'js> {
     reader: &'a Reader<'js>,
     patch: PatchBuilder<'a>,
     copies: bool,
+    /// The number of values so far, and its limit.
     values: usize,
+    values_max: usize,
     /// Empty buffers for the values of an array or object.
     spare: Vec<Vec<Value<'js>>>,
     /// The text of the next edit.
@@ -74,17 +73,26 @@ pub(super) struct Walk<'a, 'js> {
 }
 
 impl<'a, 'js> Walk<'a, 'js> {
-    pub(super) fn new(reader: &'a Reader<'js>, base: &'a str, copies: bool) -> Self {
+    pub(super) fn new(
+        reader: &'a Reader<'js>,
+        base: &'a str,
+        copies: bool,
+        values_max: usize,
+    ) -> Self {
         let patch = PatchBuilder::new(base);
-        Self { reader, patch, copies, values: 0, spare: Vec::new(), text: Vec::new() }
+        Self { reader, patch, copies, values: 0, values_max, spare: Vec::new(), text: Vec::new() }
     }
 
-    /// Returns the patch, or `None` if the value is not plain data. `known` is then useless.
-    pub(super) fn run(mut self, known: &mut Known<'js>, value: &Value<'js>) -> Option<String> {
+    /// Returns the patch and the number of values, or `None` if they are too many or not plain data. `known` is then useless.
+    pub(super) fn run(
+        mut self,
+        known: &mut Known<'js>,
+        value: &Value<'js>,
+    ) -> Option<(String, usize)> {
         let ctx = value.ctx().clone();
         let inherits = self.reader.inherits_to_json().map_err(Stop::from);
         match inherits.and_then(|it| require(!it)).and_then(|()| self.visit(known, 0, value, 0)) {
-            Ok(_) => return Some(self.patch.finish()),
+            Ok(_) => return Some((self.patch.finish(), self.values)),
             // `JSON.stringify` runs out of memory too, if that was the reason.
             Err(Stop::Failed(rquickjs::Error::Exception)) => drop(ctx.catch()),
             Err(_) => {}
@@ -134,7 +142,7 @@ impl<'a, 'js> Walk<'a, 'js> {
             self.reader.read(object, &mut values)?.ok_or(Stop::NotPlain)?;
         self.values += values.len();
         // The limits also end a cycle, and a value that has one object in very many places.
-        require(depth < DEPTH_MAX && self.values <= VALUES_MAX)?;
+        require(depth < DEPTH_MAX && self.values <= self.values_max)?;
         let (changes, is_new) = (self.patch.changes(), known.inner.is_none());
         let members = known.inner.get_or_insert_default();
         // The punctuation and the keys stay, as long as every member does.
