@@ -202,10 +202,26 @@ impl SendQueue {
 
     /// Sends an event with a tuple of arguments.
     pub(super) fn emit_args<T: Serialize>(self: &Arc<Self>, event: &str, arguments: &T) {
-        let json = self.to_raw_json(arguments);
-        if let Some(arguments) = json.and_then(|it| serde_json::from_str(it.get()).ok()) {
-            self.send(QueuedMessage::Event(Event::Other(event.into(), RawArguments(arguments))));
-        }
+        let Some(json) = self.to_raw_json(arguments) else { return };
+        let mut buffer = self.buffer.lock();
+        let result = self.flush_locked(&mut buffer).and_then(|()| {
+            // Only the library's own serialisation keeps binary data. A byte of that has up to four characters in JSON, and
+            // whatever is counted but never written would count for good.
+            if buffer.paused.is_none() && self.alias.is_none() {
+                let fits = self.traffic.try_queue(json.get().len() / 4);
+                return if fits { self.io.emit(event, arguments) } else { Ok(()) };
+            }
+            let Ok(arguments) = serde_json::from_str(json.get()) else { return Ok(()) };
+            let message = QueuedMessage::Event(Event::Other(event.into(), RawArguments(arguments)));
+            if self.count(&message) { self.enqueue(&mut buffer, message) } else { Ok(()) }
+        });
+        drop(buffer);
+        self.handle_result(result);
+    }
+
+    /// Counts a message as unread. After `false`, it must not be sent.
+    fn count(&self, message: &QueuedMessage) -> bool {
+        message.packet_length().is_none_or(|length| self.traffic.try_queue(length))
     }
 
     /// Sends the ack for an event.
@@ -256,7 +272,7 @@ impl SendQueue {
 
     /// Sends a message after the buffered ones, or buffers it if this thread is inside [`batched`].
     fn send(self: &Arc<Self>, message: QueuedMessage) {
-        if message.packet_length().is_some_and(|length| !self.traffic.try_queue(length)) {
+        if !self.count(&message) {
             return;
         }
         let is_batched = BATCHED_QUEUES.with_borrow_mut(|send_queues| {
