@@ -210,7 +210,7 @@ fn describe(ClusterState { view, waits_for, warnings }: &ClusterState) -> String
         table(view)
     };
     for it in warnings {
-        text += &format!("\n\nNode {} is {}. {}", it.node, it.state, it.details);
+        text += &format!("\n\n{}. {}", it.headline(), it.details);
         text.extend(it.steps.iter().map(|step| format!("\n  {step}")));
     }
     text

@@ -96,11 +96,15 @@ pub(super) fn format_player(player: &PlayerDetails) -> String {
         text += &format!("\nhas the external id {id:?}");
     }
     for battle in player.correspondence.iter().filter(|battle| battle.result.is_none()) {
-        let (room, opponent) = (battle.room_id, battle.opponent_name.escape_debug());
+        let room = battle.room_id;
+        // Of more than two players, the one in the next seat may be a partner.
+        let others = match battle.players.len() {
+            0 => format!("against {}", battle.opponent_name.escape_debug()),
+            count => format!("of {count} players"),
+        };
         let turn = if battle.is_your_turn { "has to move" } else { "waits" };
         let until = battle.deadline.as_deref().unwrap_or_default();
-        text +=
-            &format!("\n{turn} in correspondence room {room} against {opponent}, until {until}");
+        text += &format!("\n{turn} in correspondence room {room} {others}, until {until}");
     }
     if let Some(room) = &player.room_id {
         text += &format!("\nis playing in room {room}");

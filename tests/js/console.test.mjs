@@ -64,6 +64,20 @@ test('without a token nothing is shown but how to get one', async () => {
   assert.equal(await page.getByRole('navigation').count(), 0)
 })
 
+test('a token that was copied in part is refused, and the next one is accepted', async () => {
+  const [node] = cluster.nodes
+  const [page, { url }] = [await blank(node), await node.operate('console')]
+  await page.goto(`${node.url}/console/`)
+  const paste = async text => {
+    await page.getByLabel('URL or console token').fill(text)
+    await page.keyboard.press('Enter')
+  }
+  await paste(`${url.slice(0, -20)}…`)
+  await page.getByRole('alert').getByText('not a whole token').waitFor()
+  await paste(`${url} opens the console until tomorrow`)
+  await page.getByRole('navigation', { name: 'Pages' }).waitFor()
+})
+
 test('the console and `room show` assume nothing about the data of a scripted game', async t => {
   const rules = `export default {
     start: () => ({ at: 0 }),

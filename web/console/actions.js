@@ -1,7 +1,7 @@
 // What an operator may do. Each action says first what it does to players, and waits for a yes.
 
 import { h, show } from '../web/dom.js'
-import { prose } from '../web/words.js'
+import { list, prose } from '../web/words.js'
 import { ask, byId, Refusal } from './api.js'
 import { label, machine, majority } from './cluster.js'
 import { app } from './state.js'
@@ -17,13 +17,17 @@ import { app } from './state.js'
  * @property {string} [field] name of the text to write, if one is needed
  * @property {boolean} [mayBeEmpty] whether that text may be empty
  * @property {{name: string, options: [string, number | null][]}} [pick] one of these, the first if nobody picks
+ * @property {boolean} [isErasure] it cannot be undone, so the text has to be the button's word; its answer names nobody
+ * @property {() => void} [done]
  * @property {(refusal: Refusal, sent: object) => Question | null} [next] the question to ask if the node refuses
  */
 
 /** @param {Question} question */
-function confirm({ title, means, warning, yes, path, body = () => ({}), field, mayBeEmpty, pick, next }) {
+function confirm({ title, means, warning, yes, path, body = () => ({}), field, mayBeEmpty, pick, isErasure, done, next }) {
   const trouble = h('p', { class: 'trouble', role: 'alert' })
-  const text = /** @type {HTMLTextAreaElement} */ (h('textarea', { rows: 3, required: !mayBeEmpty, maxlength: 2000, id: 'written' }))
+  const text = /** @type {HTMLTextAreaElement} */ (
+    h(isErasure ? 'input' : 'textarea', { rows: 3, autocomplete: 'off', required: !mayBeEmpty, maxlength: 2000, id: 'written' })
+  )
   const picked = /** @type {HTMLSelectElement} */ (
     h(
       'select',
@@ -50,12 +54,14 @@ function confirm({ title, means, warning, yes, path, body = () => ({}), field, m
     )
   )
   const send = async () => {
+    if (isErasure && text.value.trim().toLowerCase() !== yes.toLowerCase()) return show(trouble, `${field}.`)
     act.disabled = true
     const sent = body(text.value, pick?.options[picked.selectedIndex][1] ?? null)
     try {
       const { message } = await ask(path, { body: sent })
       dialog.close()
-      tell(message)
+      done?.()
+      tell(message, !isErasure)
       app.refresh()
     } catch (error) {
       const isRefused = error instanceof Refusal
@@ -81,13 +87,16 @@ function confirm({ title, means, warning, yes, path, body = () => ({}), field, m
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let fading
 
-/** Says for some seconds what was done. @param {string} message */
-function tell(message) {
-  const place = /** @type {HTMLElement} */ (document.getElementById('told'))
-  show(place, h('p', { class: 'card' }, message))
+const told = /** @type {HTMLElement} */ (document.getElementById('told'))
+
+/** Says for some seconds what was done. @param {string} message @param {boolean} mayName whether it may have a player's name */
+function tell(message, mayName) {
+  show(told, h('p', { class: 'card', 'data-may-name': mayName }, message))
   clearTimeout(fading)
-  fading = setTimeout(() => show(place), 8_000)
+  fading = setTimeout(() => show(told), 8_000)
 }
+
+export const forgetTold = () => told.querySelector('[data-may-name]')?.remove()
 
 /** @param {import('./types.js').ClusterNode} node */
 export function giveLead(node) {
@@ -188,11 +197,29 @@ export function liftBan(playerId, name) {
   })
 }
 
+/** @param {string} playerId @param {string} name @param {() => void} done */
+export function erase(playerId, name, done) {
+  confirm({
+    title: `Erase ${name || playerId}?`,
+    means: [
+      'The player is locked out, and forfeits any running battle. Their account, email address, statistics and ratings are deleted.',
+      'Their battles stay in the lists of their opponents, without a name or messages. A ban stays in force.',
+      `To keep a copy of their data, first run \`serverv2 player export --id ${playerId}\`.`,
+    ],
+    warning: 'This cannot be undone.',
+    field: 'Type “erase” to confirm',
+    isErasure: true,
+    yes: 'Erase',
+    path: `players/${encodeURIComponent(byId(playerId))}/erase`,
+    done,
+  })
+}
+
 /** @param {import('./types.js').Room} room */
 export function closeRoom(room) {
   confirm({
-    title: `Close the room of ${room.players.map(seat => seat.playerName || seat.playerId).join(' and ')}?`,
-    means: ['The battle ends immediately, without a winner. Both players can queue again.'],
+    title: `Close the room of ${list(room.players.map(seat => seat.playerName || seat.playerId))}?`,
+    means: ['The battle ends immediately, without a winner. Its players can queue again.'],
     yes: 'Close the room',
     path: `rooms/${encodeURIComponent(room.roomId)}/close`,
   })

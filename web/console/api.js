@@ -4,6 +4,9 @@ const KEY = 'serverv2-console-token'
 /** A node that takes longer than this is as good as dead for whoever waits for its answer. */
 const DEADLINE_MS = 8_000
 
+/** What a header can carry. With anything else, a request fails as if the node were silent. */
+const TOKEN = /^[!-~]{1,4096}$/
+
 /** An answer that says no. */
 export class Refusal extends Error {
   /** @param {number} status @param {string} code @param {string} message */
@@ -41,6 +44,9 @@ export const byId = id => `id:${id}`
  * @returns {Promise<any>}
  */
 export async function ask(path, { body, signal } = {}) {
+  if (!TOKEN.test(token() ?? '')) {
+    throw new Refusal(401, 'TOKEN_INVALID', 'This is not a whole token. Copy the whole URL again: it has no “…” and no spaces.')
+  }
   const deadline = AbortSignal.timeout(DEADLINE_MS)
   /** @type {RequestInit} */
   const request = {

@@ -6,13 +6,15 @@ import { count, number, plain, span, time } from '../web/words.js'
 import { announce, closeRoom } from './actions.js'
 import { ask } from './api.js'
 import { button, head, meter, nothing } from './parts.js'
-import { links, outcome, presence } from './rooms.js'
+import { links, outcome, presence, versus } from './rooms.js'
 import { app, mayAct, since } from './state.js'
-import { fightersOf, isQuiet, tell } from './tell.js'
+import { fightersOf, inWords, isQuiet, tell, tellCall } from './tell.js'
 
 /** @typedef {import('./types.js').Message} Message */
 /** @typedef {import('./types.js').BattleState} BattleState */
 /** @typedef {import('../web/dom.js').Child} Child */
+/** @typedef {import('./tell.js').Seats} Seats */
+/** @typedef {{playerId: string, playerName: string}[]} Players */
 
 /** So much of the story is shown at once, around the chosen step. */
 const SHOWN = 300
@@ -26,45 +28,64 @@ const chosen = {
   playing: /** @type {ReturnType<typeof setInterval> | undefined} */ (undefined),
 }
 
-/** @param {string} id */
-function choose(id) {
-  if (chosen.of === id) return
-  stop()
-  chosen.of = id
-  chosen.step = null
-  chosen.shown = -1
-}
-
 export function stop() {
   clearInterval(chosen.playing)
   chosen.playing = undefined
 }
 
-/** The battle that was asked for last: only what is new is asked for again, and nothing once it is over. */
-const known = { of: '', messages: /** @type {Message[]} */ ([]), over: /** @type {(() => Child) | null} */ (null) }
+/** The battle that was asked for last: only what is new is asked of its room, and nothing once it is over. */
+const known = {
+  of: '',
+  room: /** @type {string | null} */ (null),
+  messages: /** @type {Message[]} */ ([]),
+  over: /** @type {(() => Child) | null} */ (null),
+}
 
-/** @param {string} id */
-function know(id) {
-  if (known.of !== id) Object.assign(known, { of: id, messages: [], over: null })
-  choose(id)
+export function forgetBattle() {
+  Object.assign(known, { of: '', messages: [], over: null })
 }
 
 /** @param {string} id @param {AbortSignal} signal */
-export async function room(id, signal) {
-  know(id)
-  if (known.over) return known.over
+export const room = (id, signal) => battle(id, id, signal)
+/** @param {string} id @param {AbortSignal} signal */
+export const report = (id, signal) => battle(id, null, signal)
+
+/** Either address shows the room while there is one, and then the report. @param {string} id @param {string | null} roomId @param {AbortSignal} signal */
+async function battle(id, roomId, signal) {
+  if (known.of !== id) Object.assign(known, { of: id, room: roomId, messages: [], over: null })
+  if (chosen.of !== id) {
+    stop()
+    Object.assign(chosen, { of: id, step: null, shown: -1 })
+  }
+  const draw = known.over ?? (await fromRoom(signal))
+  if (draw) return draw
+  /** @type {import('./types.js').Report} */
+  const found = await ask(`battles/${encodeURIComponent(id)}`, { signal })
+  known.room = found.endedAt ? null : found.roomId
+  return (await fromRoom(signal)) ?? fromReport(found)
+}
+
+/** Returns nothing if there is no room. @param {AbortSignal} signal */
+async function fromRoom(signal) {
+  if (!known.room) return null
   const next = known.messages.length
-  /** @type {import('./types.js').WholeRoom} */
-  const found = await ask(`rooms/${encodeURIComponent(id)}?from=${next}`, { signal })
+  /** @type {import('./types.js').WholeRoom | null} */
+  const found = await ask(`rooms/${encodeURIComponent(known.room)}?from=${next}`, { signal }).catch(error => {
+    if (error.status !== 404) throw error
+    known.room = null
+    return null
+  })
+  if (!found) return null
   known.messages = [...known.messages.slice(0, next), ...found.messages]
-  const steps = story(known.messages, found.stateNow)
+  const steps = story(known.messages, found.stateNow, found.players)
   const draw = () => [
     head(found.end ? '#/ended' : '#/rooms', 'Battles', links(found.players)),
     facts(
       found.end ? outcome(found.players, found.end) : presence(found),
+      ...seating(found.players, found.stateNow, found.end),
       found.end ? ['Started ', time(found.startedAt)] : `Running for ${span(since(found.startedAt))}`,
       `Coordinator: node ${found.home}`,
-      count(found.inputs, 'choice'),
+      count(found.inputs, 'input'),
       `Pack ${found.pack}`,
     ),
     mayAct() &&
@@ -75,33 +96,48 @@ export async function room(id, signal) {
         button('Announce to the players…', () => announce('the players', { room: found.roomId })),
         button('Close the room…', () => closeRoom(found), 'danger'),
       ),
-    viewer(steps),
+    steps.length > 0 ? viewer(steps) : nothing('No turns have been played.', !found.end && 'The battle starts when all players are ready.'),
   ]
   if (found.end) known.over = draw
   return draw
 }
 
-/** @param {string} id @param {AbortSignal} signal */
-export async function report(id, signal) {
-  know(id)
-  if (known.over) return known.over
-  /** @type {import('./types.js').Report} */
-  const found = await ask(`battles/${encodeURIComponent(id)}`, { signal })
-  const steps = story(found.messages, found.state)
+/** @param {import('./types.js').Report} found */
+function fromReport(found) {
+  const steps = story(found.messages, found.state, found.players)
   const draw = () => [
     head('#/battles', 'Reports', links(found.players)),
     facts(
-      found.endedAt ? outcome(found.players, found) : 'Running',
+      found.endedAt ? outcome(found.players, found) : 'No result is recorded',
+      ...seating(found.players, found.state, found.result),
       ['Started ', time(found.startedAt)],
       found.seconds !== null && `Lasted ${span(found.seconds * 1000)}`,
-      found.roomId && !found.endedAt && h('a', { href: `#/rooms/${found.roomId}` }, 'Watch live'),
     ),
-    found.endedAt && steps.length === 0
-      ? nothing('This report has no messages.', 'Messages are added shortly after a battle ends, unless it cannot be replayed.')
-      : viewer(steps),
+    steps.length > 0
+      ? viewer(steps)
+      : nothing(
+          'This battle has no messages.',
+          found.withoutMessages ?? 'They are added shortly after the end, unless the battle was aborted or a player was erased.',
+        ),
   ]
   if (found.endedAt && steps.length > 0) known.over = draw
   return draw
+}
+
+/**
+ * The sides, and the seats, by whose numbers scripted rules name the players.
+ * @param {Players} players
+ * @param {BattleState} state
+ * @param {import('./types.js').End | null} [end]
+ * @returns {Child[]}
+ */
+function seating(players, state, end) {
+  const seatOf = (/** @type {string} */ id) => players.findIndex(({ playerId }) => playerId === id)
+  const sides = end?.sides?.map(side => side.map(seatOf)) ?? state?.$record?.rule_set?.sides
+  return [
+    sides && ['Sides: ', sides.map((side, at) => [at > 0 && ' against ', versus(side.flatMap(seat => players[seat] ?? []))])],
+    state?.$record && ['Seats: ', players.map(({ playerName }, seat) => [seat > 0 && ', ', `${seat} `, h('bdi', null, playerName)])],
+  ]
 }
 
 /** @param {Child[]} items */
@@ -113,32 +149,78 @@ const facts = (...items) =>
   )
 
 /**
- * @typedef {{message: Message, state: BattleState, turn: number}} Step
+ * A message, or a call of scripted rules, with the state after it.
+ * @typedef {{name: string, kind: string, raw: unknown, words: () => Child, state: BattleState, turn: number, seats: Seats}} Step
  * @param {Message[]} messages
  * @param {BattleState} now
+ * @param {Players} players
  * @returns {Step[]}
  */
-function story(messages, now) {
+function story(messages, now, players) {
+  const seats = players.map(({ playerId, playerName }, seat) => ({
+    id: now?.$record?.players?.[seat]?.id ?? playerId,
+    name: playerName || playerId,
+  }))
   /** @type {BattleState} */
   let state = {}
   const after = messages.map(({ stateDelta }) => (state = stateDelta ? patched(state, stateDelta) : state))
   const last = messages.length - 1
-  if (fightersOf(now).length === 0) return messages.map((message, at) => ({ message, state: after[at], turn: 0 }))
-  return messages.flatMap((message, at) => {
-    if (isQuiet(message) && at !== last) return []
-    // Numbers that follow quietly belong to the step before them.
-    let until = at
-    while (until < last && isQuiet(messages[until + 1])) until += 1
-    return [{ message, state: fightersOf(after[until]).length > 0 ? after[until] : now, turn: after[at]?.currentTurn ?? 0 }]
+  /** @param {Message} raw @param {BattleState} state @returns {Step} */
+  const step = (raw, state, turn = 0) => ({
+    name: `message ${raw.sequenceId}`,
+    kind: raw.type,
+    raw,
+    words: () => tell(raw, state, seats),
+    state,
+    turn,
+    seats,
   })
+  if (fightersOf(now).length > 0) {
+    return messages.flatMap((message, at) => {
+      if (isQuiet(message) && at !== last) return []
+      // Numbers that follow quietly belong to the step before them.
+      let until = at
+      while (until < last && isQuiet(messages[until + 1])) until += 1
+      return [step(message, fightersOf(after[until]).length > 0 ? after[until] : now, after[at]?.currentTurn ?? 0)]
+    })
+  }
+  const calls = now?.$record?.steps ?? []
+  let taken = 0
+  /** @param {number} many @param {BattleState} state @returns {Step[]} */
+  const take = (many, state) =>
+    calls
+      .slice(taken, taken + many)
+      .map(raw => ({ name: `step ${(taken += 1)}`, kind: '', raw, words: () => tellCall(raw, seats), state, turn: 0, seats }))
+  // Each call of the rules ends with a prompt, which the next call answers. Only a forfeit has none.
+  const steps = messages.flatMap((message, at) => [
+    ...take(message.type === 'BATTLE_END' ? calls.length : 0, after[at - 1] ?? {}),
+    step(message, after[at]),
+    ...take(message.type === 'TURN_ACTION' ? 1 : 0, after[at]),
+  ])
+  return steps.length > 0 ? [...steps, ...take(calls.length, state)] : []
 }
+
+/** The state of a scripted battle, part by part. @param {unknown} state @param {Seats} seats */
+function outline(state, seats) {
+  const parts = state?.constructor === Object ? Object.entries(state) : [['state', state]]
+  return [
+    h(
+      'dl',
+      { class: 'outline card', 'aria-label': 'State' },
+      parts.map(([key, value]) => h('div', null, h('dt', { class: 'soft' }, inWords(key, seats)), h('dd', null, inWords(value, seats)))),
+    ),
+    rawJson('Raw state', state),
+  ]
+}
+
+/** @param {string} name @param {unknown} value */
+const rawJson = (name, value) => h('details', { class: 'raw' }, h('summary', null, name), h('pre', null, JSON.stringify(value, null, 2)))
 
 /** @param {Step[]} steps */
 function viewer(steps) {
-  if (steps.length === 0) return nothing('No turns have been played yet.', 'The battle starts when all players are ready.')
   const last = steps.length - 1
   const at = Math.min(chosen.step ?? last, last)
-  const { state, turn, message } = steps[at]
+  const { state, turn, name, raw, seats } = steps[at]
   /** @param {number} step */
   const go = step => {
     chosen.step = step >= last ? null : Math.max(0, step)
@@ -188,9 +270,7 @@ function viewer(steps) {
     h(
       'div',
       { class: 'stage' },
-      fightersOf(state).length > 0
-        ? h('div', { class: 'sides card' }, fightersOf(state).map(one))
-        : h('details', { class: 'raw' }, h('summary', null, 'State'), h('pre', null, JSON.stringify(state, null, 2))),
+      fightersOf(state).length > 0 ? h('div', { class: 'sides card' }, fightersOf(state).map(one)) : outline(state, seats),
       h(
         'div',
         { class: 'steps card' },
@@ -210,12 +290,7 @@ function viewer(steps) {
           oninput: event => (stop(), go(Number(event.target.value))),
         }),
       ),
-      h(
-        'details',
-        { class: 'raw' },
-        h('summary', null, `Raw message ${message.sequenceId}`),
-        h('pre', null, JSON.stringify(message, null, 2)),
-      ),
+      rawJson(`Raw ${name}`, raw),
     ),
     told(steps, at, go),
   )
@@ -228,19 +303,15 @@ function told(steps, at, go) {
   return h(
     'ol',
     { class: 'story card', id: 'story', 'aria-label': 'Battle messages' },
-    part.map(({ message, state, turn }, place) => {
+    part.map(({ name, kind, words, turn }, place) => {
       const step = from + place
       const isNew = place === 0 || turn !== part[place - 1].turn
       return [
         isNew && turn > 0 && h('li', { class: 'turn', key: `turn ${turn}` }, `Turn ${turn}`),
         h(
           'li',
-          { key: message.sequenceId },
-          h(
-            'button',
-            { type: 'button', 'aria-current': step === at && 'step', class: message.type, onclick: () => (stop(), go(step)) },
-            tell(message, state),
-          ),
+          { key: name },
+          h('button', { type: 'button', 'aria-current': step === at && 'step', class: kind, onclick: () => (stop(), go(step)) }, words()),
         ),
       ]
     }),

@@ -47,7 +47,7 @@ export function condition(node, overview) {
   if (leader === null) return { tone: 'warn', word: 'waiting' }
   if (node.state === 'draining' || node.health === 'stopping') return { tone: 'note', word: 'draining' }
   if (node.state === 'new') return { tone: 'note', word: 'joining' }
-  const warning = overview.warnings.find(it => it.node === node.node)
+  const warning = overview.warnings.find(it => [it.node, ...it.others].includes(node.node))
   if (warning?.isUrgent) return { tone: 'bad', word: warning.state }
   if (node.health === 'unhealthy') return { tone: 'bad', word: 'unhealthy' }
   if ((node.behind ?? 0) > BEHIND) return { tone: 'warn', word: 'behind' }

@@ -25,6 +25,7 @@ export function findings(overview, serving) {
   const found = [
     ...waiting(overview, serving.node),
     ...missing(overview),
+    ...overview.warnings.map(it => warning(it, overview)),
     ...nodes(overview),
     ...upgrade(overview),
     ...openGuests(overview),
@@ -68,7 +69,7 @@ function waiting(overview, serves) {
     {
       tone: 'warn',
       what: `Node ${serves} is not ready`,
-      means: 'It does not accept players yet. The other nodes serve them.',
+      means: `It does not accept players yet. ${whoServes(overview)}`,
       steps: ['Wait a few seconds. If the node is still not ready, read the reasons below.'],
       reasons,
     },
@@ -84,10 +85,10 @@ function missing(overview) {
   return [
     {
       tone: 'bad',
-      what: `${list(missing.map(label))} ${missing.length === 1 ? 'is' : 'are'} unreachable`.replace(/^n/, 'N'),
+      what: `${subject(missing)} unreachable`,
       means: isAtRisk
-        ? `Players continue on the other nodes. Only ${here} of ${voters} voters are reachable: if one more fails, the cluster loses quorum and all battles pause.`
-        : 'Players continue on the other nodes.',
+        ? `${whoServes(overview)} Only ${here} of ${voters} voters are reachable: if one more fails, the cluster loses quorum and all battles pause.`
+        : whoServes(overview),
       steps: [
         `Start ${list(missing.map(label))} on ${places(missing)}. If a process exits immediately, read its last log line for the cause.`,
         ...(isAtRisk
@@ -99,24 +100,42 @@ function missing(overview) {
   ]
 }
 
+/** What is known of the nodes that take players. @param {Overview} overview */
+function whoServes(overview) {
+  const serving = overview.nodes.filter(node => !isMissing(node, overview) && node.health === 'healthy')
+  if (serving.length === 0) return 'No node is known to take players.'
+  const where = list(serving.map(label))
+  if (overview.warnings.some(it => it.isUrgent && it.others.length > 0)) {
+    return `Players may be unable to connect: only ${where} can take them, with settings that may be wrong.`
+  }
+  if (overview.services.some(it => it.name === 'database' && it.state === 'away')) return `Battles continue on ${where}.`
+  return `Players continue on ${where}.`
+}
+
+/** @param {Overview['warnings'][number]} warning @param {Overview} overview @returns {Finding} */
+function warning({ node, others, state, isUrgent, details, steps }, overview) {
+  const named = overview.nodes.filter(it => it.node === node || others.includes(it.node))
+  return { tone: isUrgent ? 'bad' : 'warn', what: `${subject(named)} ${state}`, means: details, steps }
+}
+
+/** `Node 1 is`, `Node 1 and node 2 are`. @param {import('./types.js').ClusterNode[]} nodes */
+const subject = nodes => `${list(nodes.map(label)).replace(/^n/, 'N')} ${nodes.length === 1 ? 'is' : 'are'}`
+
 /** @param {import('./types.js').ClusterNode[]} nodes */
 const places = nodes => list([...new Set(nodes.map(machine))])
 
 /** @param {Overview} overview @returns {Finding[]} */
 function nodes(overview) {
   return overview.nodes.flatMap(node => {
-    const name = label(node).replace(/^n/, 'N')
+    const nodeIs = subject([node])
     const { word } = condition(node, overview)
     /** @type {Finding[]} */
     const found = []
-    for (const { state, isUrgent, details, steps } of overview.warnings.filter(it => it.node === node.node)) {
-      found.push({ tone: isUrgent ? 'bad' : 'warn', what: `${name} is ${state}`, means: details, steps })
-    }
     if (word === 'unhealthy') {
       found.push({
         tone: 'bad',
-        what: `${name} is unhealthy`,
-        means: 'It is running but cannot serve players. The other nodes serve them.',
+        what: `${nodeIs} unhealthy`,
+        means: `It is running but cannot serve players. ${whoServes(overview)}`,
         steps: [
           `Run \`serverv2 cluster status\` on ${machine(node)} to see the cause.`,
           `Then restart ${label(node)}. A restart loses no data.`,
@@ -126,7 +145,7 @@ function nodes(overview) {
     if (word === 'behind') {
       found.push({
         tone: 'warn',
-        what: `${name} is ${count(node.behind ?? 0, 'Raft log entry', 'Raft log entries')} behind`,
+        what: `${nodeIs} ${count(node.behind ?? 0, 'Raft log entry', 'Raft log entries')} behind`,
         means: 'Its players see stale state.',
         steps: ['If it has just rejoined, wait: it catches up automatically.', 'Otherwise, check its disk, CPU and network.'],
       })
@@ -134,7 +153,7 @@ function nodes(overview) {
     if (node.connections !== null && node.connectionsMax && node.connections >= 0.9 * node.connectionsMax) {
       found.push({
         tone: 'warn',
-        what: `${name} is near its connection limit`,
+        what: `${nodeIs} near its connection limit`,
         means: `It has ${number(node.connections)} of ${number(node.connectionsMax)} connections open. At the limit it refuses new connections.`,
         steps: ['Add a node, or raise `CONNECTIONS_MAX`.'],
       })
@@ -142,7 +161,7 @@ function nodes(overview) {
     if ((node.load ?? 0) >= 80) {
       found.push({
         tone: 'warn',
-        what: `${name} is at ${number(node.load ?? 0)} % of its capacity`,
+        what: `${nodeIs} at ${number(node.load ?? 0)} % of its capacity`,
         means: 'Running battles continue. New ones go to other nodes, and wait if all are this busy.',
         steps: ['If all nodes are this busy, add a node.', 'Otherwise check its CPU limit, and other processes on its host.'],
       })
@@ -206,13 +225,13 @@ function players(overview, { node, answerMs, syncMs }) {
 /** @param {Overview} overview @param {Happening[]} events @returns {Finding[]} */
 function elections({ at }, events) {
   const from = Date.parse(at) - OFTEN.withinMs
-  const lately = events.filter(event => event.kind === 'leader' && !event.isBad && Date.parse(event.at) > from)
+  const lately = events.filter(event => event.kind === 'election' && Date.parse(event.at) > from)
   if (lately.length < OFTEN.elections) return []
   return [
     {
       tone: 'warn',
       what: `The leader has changed ${lately.length} times in 15 minutes`,
-      means: 'Each election pauses battles briefly.',
+      means: 'No restart explains these elections. Each pauses battles briefly.',
       steps: ['Check for packet loss between the nodes, high CPU load and slow disks.'],
     },
   ]
@@ -226,7 +245,7 @@ function changes(overview) {
   if (draining.length) {
     found.push({
       tone: 'note',
-      what: `${list(draining.map(label))} is draining`.replace(/^n/, 'N'),
+      what: `${subject(draining)} draining`,
       means: 'Its players move to the other nodes, then its process exits.',
       steps: [],
     })

@@ -55,7 +55,9 @@ export async function history(hours) {
 
 /** @param {number} from @param {number} to @param {import('./types.js').Happening[]} events */
 function plots(from, to, events) {
-  const marks = events.filter(({ kind, isBad }) => isBad || kind === 'leader').map(({ at, isBad }) => ({ at: Date.parse(at), isBad }))
+  const marks = events
+    .filter(({ kind, isBad }) => isBad || kind === 'leader' || kind === 'election')
+    .map(({ at, isBad }) => ({ at: Date.parse(at), isBad }))
   /** @param {number | null} at */
   const point = at => {
     pointed = at === null ? null : Math.min(to, Math.max(from, at))

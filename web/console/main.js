@@ -3,14 +3,14 @@
 import { h, show } from '../web/dom.js'
 import { sign } from '../web/sign.js'
 import { clock, number, prose } from '../web/words.js'
-import { announce } from './actions.js'
+import { announce, forgetTold } from './actions.js'
 import { ask, forgetToken, keepToken, Refusal, takeToken, token } from './api.js'
-import { report, room, stop } from './battle.js'
+import { forgetBattle, report, room, stop } from './battle.js'
 import { isMissing, label } from './cluster.js'
 import { history } from './history.js'
 import { now, troubles } from './now.js'
 import { button, nothing } from './parts.js'
-import { follow, forget } from './past.js'
+import { follow, forgetPast } from './past.js'
 import { player, players } from './players.js'
 import { queue } from './queue.js'
 import { ended, reports, running } from './rooms.js'
@@ -63,7 +63,10 @@ async function look() {
   try {
     // Whoever answers after a silence may be another node, or a newer program.
     if (!app.me || app.lost) app.me = await ask('me', { signal })
-    const [overview, next] = await Promise.all([ask('overview', { signal }), view(id, signal).catch(refused), follow(signal)])
+    /** @type {import('./types.js').Overview} */
+    const overview = await ask('overview', { signal })
+    if (app.lost || `${overview.erasures}` !== `${app.overview?.erasures}`) forget()
+    const [next] = await Promise.all([view(id, signal).catch(refused), follow(signal)])
     app.overview = overview
     app.lost = null
     draw = next
@@ -75,6 +78,13 @@ async function look() {
   }
   paint()
   timer = setTimeout(look, document.hidden ? EVERY_HIDDEN_MS : EVERY_MS)
+}
+
+/** Drops all that is kept of earlier answers, which may name an erased player. */
+function forget() {
+  forgetPast()
+  forgetBattle()
+  forgetTold()
 }
 
 /** A page that is refused says so, and the rest goes on. @param {unknown} error @returns {Draw} */
@@ -160,9 +170,15 @@ function lost() {
               others.map((node, at) => [at > 0 && ' or ', h('a', { href: node.console, onclick: hand }, label(node))]),
               '.',
             ]
-          : 'Open the console on another node.',
+          : prose('Run `serverv2 console` on another node, and open the URL that it prints.'),
       ),
       h('li', null, 'This page resumes automatically when the node responds.'),
+      !overview &&
+        h(
+          'li',
+          null,
+          button('Enter another token', () => login(), 'quiet'),
+        ),
     ),
   )
 }
@@ -175,7 +191,6 @@ function hand({ currentTarget }) {
 
 /** Revokes the token, and forgets it even if that fails. */
 async function logOut() {
-  asking?.abort()
   const revoking = ask('logout', { body: {} })
   login()
   await revoking.catch(error => {
@@ -187,6 +202,7 @@ async function logOut() {
 /** @param {string} [why] */
 function login(why) {
   clearTimeout(timer)
+  asking?.abort()
   forgetToken()
   Object.assign(app, { me: null, overview: null, lost: null })
   draw = null
@@ -198,7 +214,7 @@ function login(why) {
     event.preventDefault()
     const text = String(new FormData(event.target).get('token')).trim()
     // People paste the whole address, too.
-    keepToken(text.replace(/^.*[#&]token=/, ''))
+    keepToken(/[#&]token=([^&\s]+)/.exec(text)?.[1] ?? text)
     look()
   }
   show(

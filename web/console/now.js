@@ -249,5 +249,7 @@ export const happenings = events =>
     { class: 'happenings' },
     [...events]
       .reverse()
-      .map(({ at, kind, isBad, text }) => h('li', { class: isBad ? 'bad' : kind }, time(at), ' ', h('span', null, text))),
+      .map(({ at, kind, isBad, text }) =>
+        h('li', { class: isBad ? 'bad' : kind }, time(at), ' ', h('span', null, kind === 'warning' ? prose(text) : text)),
+      ),
   )

@@ -24,8 +24,7 @@ export async function follow(signal) {
 /** Where plots of so many hours begin: not long before the first sample, or a young node would have none. @param {number} to @param {number} hours */
 export const start = (to, hours) => Math.max(to - hours * HOUR_MS, Math.min(past.samples[0]?.at ?? to, to - SHORTEST_MS))
 
-/** Whoever looks next may be somebody else. */
-export function forget() {
+export function forgetPast() {
   askedAt = 0
   past.samples = []
   past.events = []

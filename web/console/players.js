@@ -2,7 +2,7 @@
 
 import { h } from '../web/dom.js'
 import { count, number, span, time } from '../web/words.js'
-import { announce, ban, kick, liftBan } from './actions.js'
+import { announce, ban, erase, kick, liftBan } from './actions.js'
 import { ask, byId } from './api.js'
 import { button, head, nothing, player as link, state, table } from './parts.js'
 import { app, mayAct } from './state.js'
@@ -14,7 +14,7 @@ let typing
 
 /** @param {string} _ @param {AbortSignal} signal */
 export async function players(_, signal) {
-  const asked = search
+  const asked = search.trim()
   /** @type {{total: number, players: import('./types.js').PlayerRow[]}} */
   const { total, players: found } = await ask(asked ? `players?search=${encodeURIComponent(asked)}` : 'players', { signal })
   return () => [
@@ -22,11 +22,18 @@ export async function players(_, signal) {
       'header',
       { class: 'head' },
       h('h1', null, 'Players'),
-      h('input', { type: 'search', value: search, placeholder: 'Search by name', 'aria-label': 'Search by name', oninput: searched }),
+      h('input', {
+        type: 'search',
+        value: search,
+        maxlength: 300,
+        placeholder: 'Search by name or ID',
+        'aria-label': 'Search by name or ID',
+        oninput: searched,
+      }),
     ),
     found.length === 0
       ? asked
-        ? nothing(`No player name contains “${asked}”.`)
+        ? nothing(`No player’s name contains “${asked}”.`, 'An ID or an external ID has to be whole.')
         : nothing('No players are connected.')
       : [
           h(
@@ -54,11 +61,21 @@ export async function players(_, signal) {
 
 /** @param {{target: HTMLInputElement}} event */
 function searched({ target }) {
-  search = target.value.trim()
+  search = target.value
   clearTimeout(typing)
   typing = setTimeout(app.refresh, 250)
 }
 
+/** Leaves the page of an erased player, and the search that found them. */
+function erased() {
+  search = ''
+  location.hash = '#/players'
+}
+
+/** @param {string[]} all */
+const names = all => all.map((name, at) => [at > 0 && ', ', h('bdi', null, name)])
+
+const PARTNERS = { name: 'Partners', cell: (/** @type {{partners: string[]}} */ { partners }) => names(partners) }
 const RESULTS = { won: 'good', lost: 'off', draw: 'off', open: 'note', abandoned: 'off' }
 
 /** @param {string} id @param {AbortSignal} signal */
@@ -108,6 +125,7 @@ export async function player(id, signal) {
           button('Disconnect…', () => kick(playerId, playerName), 'danger'),
         ],
         banned ? button('Lift the ban…', () => liftBan(playerId, playerName)) : button('Ban…', () => ban(playerId, playerName), 'danger'),
+        button('Erase…', () => erase(playerId, playerName, erased), 'danger'),
       ),
     h('h2', null, 'Sessions'),
     sessions.length === 0
@@ -145,9 +163,12 @@ export async function player(id, signal) {
         'Correspondence battles',
         [
           {
-            name: 'Opponent',
+            name: 'Other players',
             kind: 'first',
-            cell: battle => h('a', { href: `#/rooms/${battle.roomId}` }, h('bdi', null, battle.opponentName)),
+            cell: ({ roomId, players, opponentName }) => {
+              const others = players?.filter(({ id }) => id !== playerId).map(({ name }) => name) ?? [opponentName]
+              return h('a', { href: `#/rooms/${roomId}` }, others.length ? names(others) : 'none')
+            },
           },
           { name: 'Turn', kind: 'bare', cell: battle => (battle.isYourTurn ? state('note', 'has to move') : state('off', 'waits')) },
           { name: 'Time left', kind: 'number', cell: battle => span(battle.msLeft ?? 0) },
@@ -164,10 +185,11 @@ export async function player(id, signal) {
           'Recent battles',
           [
             {
-              name: 'Opponent',
+              name: 'Opponents',
               kind: 'first',
-              cell: battle => h('a', { href: `#/battles/of/${battle.battleId}` }, h('bdi', null, battle.opponentName)),
+              cell: ({ battleId, opponents }) => h('a', { href: `#/battles/of/${battleId}` }, opponents.length ? names(opponents) : 'none'),
             },
+            ...(battles.some(({ partners }) => partners.length > 0) ? [PARTNERS] : []),
             {
               name: 'Result',
               kind: 'bare',

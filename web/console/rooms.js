@@ -49,7 +49,7 @@ export async function running(_, signal) {
               { name: 'Players', kind: 'first', cell: room => h('a', { href: `#/rooms/${room.roomId}` }, versus(room.players)) },
               { name: 'State', kind: 'wide', cell: presence },
               { name: 'Duration', kind: 'number', cell: room => span(since(room.startedAt)) },
-              { name: 'Choices', kind: 'number', cell: room => number(room.inputs) },
+              { name: 'Inputs', kind: 'number', cell: room => number(room.inputs) },
               { name: 'Coordinator', kind: 'number', cell: room => `node ${room.home}` },
             ],
             [...inTrouble, ...rest],
@@ -75,7 +75,7 @@ export async function ended(_, signal) {
               { name: 'Players', kind: 'first', cell: room => h('a', { href: `#/rooms/${room.roomId}` }, versus(room.players)) },
               { name: 'Result', kind: 'wide', cell: room => outcome(room.players, room.end) },
               { name: 'Started', kind: 'number', cell: room => time(room.startedAt) },
-              { name: 'Choices', kind: 'number', cell: room => number(room.inputs) },
+              { name: 'Inputs', kind: 'number', cell: room => number(room.inputs) },
             ],
             rooms,
             room => room.roomId,
@@ -100,12 +100,7 @@ export async function reports(page, signal) {
               {
                 name: 'Players',
                 kind: 'first',
-                cell: battle =>
-                  h(
-                    'a',
-                    { href: battle.endedAt || !battle.roomId ? `#/battles/of/${battle.battleId}` : `#/rooms/${battle.roomId}` },
-                    versus(battle.players),
-                  ),
+                cell: battle => h('a', { href: `#/battles/of/${battle.battleId}` }, versus(battle.players)),
               },
               {
                 name: 'Result',
@@ -136,7 +131,7 @@ function pages(offset, total) {
 }
 
 /** @param {{playerId: string, playerName: string}[]} players */
-const versus = players =>
+export const versus = players =>
   players.map(({ playerId, playerName }, at) => [
     at > 0 && h('span', { class: 'soft' }, at + 1 < players.length ? ', ' : ' and '),
     h('bdi', null, playerName || playerId),

@@ -1,12 +1,17 @@
 // A battle's messages as sentences.
 
 import { h } from '../web/dom.js'
+import { label, short } from '../web/game/json.js'
 import { plain } from '../web/words.js'
 
 /** @typedef {import('./types.js').Message} Message */
 /** @typedef {import('./types.js').BattleState} BattleState */
 /** @typedef {import('../web/dom.js').Child} Child */
 /** @typedef {{pet: (id: string) => Child, player: (id: string) => Child}} Names */
+/** The players of a battle, by seat. @typedef {{id: string, name: string}[]} Seats */
+
+/** The raw message has the rest. */
+const CHARS_MAX = 400
 
 /** Messages that only carry numbers, which the figures of the players show. */
 const QUIET = new Set(['RAGE_CHANGE', 'SKILL_USE_END', 'TURN_START', 'TURN_END'])
@@ -23,6 +28,8 @@ const ENDS = {
   surrender: 'the opponent surrendered or left',
   timeout: 'the opponent ran out of time',
   total_time_timeout: 'the opponent ran out of time',
+  disconnect: 'a player left',
+  expired: 'the battle expired',
   banned: 'a player was banned',
   erased: 'a player was erased',
   rules_failed: 'the rules failed',
@@ -91,18 +98,48 @@ const isFighter = player =>
 /** Returns the players of a state in the built-in game's format, and none for any other JSON. @param {any} state @returns {import('./types.js').Fighter[]} */
 export const fightersOf = state => (isListOf(state?.players, isFighter) ? state.players : [])
 
-/** Returns a sentence for a message of the built-in game's format, and otherwise its type and data. @param {Message} message @param {BattleState} state */
-export function tell({ type, data }, state) {
-  const isKnown = fightersOf(state).length > 0 && Object.hasOwn(SENTENCES, type) && data?.constructor === Object
-  return isKnown
-    ? SENTENCES[type](data, namesOf(state))
-    : [plain(type.toLowerCase()), h('span', { class: 'soft' }, ` ${JSON.stringify(data)}`)]
+/** One line for any JSON, with names for the players' ids. @param {unknown} value @param {Seats} seats */
+export function inWords(value, seats) {
+  /** @param {any} part @returns {any} */
+  const withNames = part => {
+    if (Array.isArray(part)) return part.map(withNames)
+    if (part?.constructor === Object) return Object.fromEntries(Object.entries(part).map(withNames))
+    return seats.find(({ id }) => id === part)?.name ?? part
+  }
+  return short(label(withNames(value ?? null)), CHARS_MAX)
 }
 
-/** Names by id, marked with the side that they are on. @param {BattleState} state @returns {Names} */
-function namesOf(state) {
+/** What the server says in any scripted battle. @type {typeof SENTENCES} */
+const SCRIPTED = {
+  BATTLE_START: SENTENCES.BATTLE_START,
+  TURN_ACTION: ({ player, isHidden }, names) => (isHidden || !player ? 'Waiting for a choice' : ['Waiting for ', both(player, names)]),
+  BATTLE_END: (data, names) => {
+    const winners = [data.places ?? []].flat().filter(it => it?.result === 'won')
+    const ids = winners.map(it => it.playerId)
+    return ids.length > 1 ? [both(ids, names), ' win: ', endReason(String(data.reason))] : SENTENCES.BATTLE_END(data, names)
+  },
+}
+
+/** Returns a sentence for a message that the server words, and otherwise its type and data. @param {Message} message @param {BattleState} state @param {Seats} seats */
+export function tell({ type, data }, state, seats) {
+  const sentences = fightersOf(state).length > 0 ? SENTENCES : SCRIPTED
+  if (Object.hasOwn(sentences, type) && data?.constructor === Object) return sentences[type](data, namesOf(state, seats))
+  return [plain(type.toLowerCase()), JSON.stringify(data) !== '{}' && h('span', { class: 'soft' }, ' ', inWords(data, seats))]
+}
+
+/** Says what a player of a scripted battle has done. @param {import('./types.js').Call} call @param {Seats} seats @returns {Child} */
+export function tellCall({ seat, choose, timeout, leave, reason = 'surrender' }, seats) {
+  const who = named(seats[seat]?.name ?? `Seat ${seat}`, seat)
+  if (timeout) return [who, ' runs out of time']
+  if (leave) return [who, reason === 'surrender' ? ' gives up' : ` leaves: ${plain(reason)}`]
+  const optional = choose?.$optional
+  return [who, ' chooses ', h('b', null, h('bdi', null, inWords(optional ?? choose, seats))), optional !== undefined && ' (optional)']
+}
+
+/** Names by id, marked with the side that they are on. @param {BattleState} state @param {Seats} seats @returns {Names} */
+function namesOf(state, seats) {
   /** @type {Map<string, Child>} */
-  const known = new Map()
+  const known = new Map(seats.map(({ id, name }, seat) => [id, named(name, seat)]))
   for (const [side, { id, name, team }] of fightersOf(state).entries()) {
     known.set(id, named(name, side))
     for (const pet of team) known.set(pet.id, named(pet.name || plain(pet.speciesID), side))

@@ -18,7 +18,7 @@
  * @property {number | null} load percent of its capacity
  * @property {{freeBytes: number, totalBytes: number, reserveBytes: number, isLow: boolean} | null} disk
  * @property {number} homeRooms
- * @property {string | null} console address of its console
+ * @property {string | null} console address of its console, if that accepts the token
  *
  * @typedef {{name: 'redis' | 'database' | 'mirror', state: 'off' | 'up' | 'away' | 'refuses', text: string}} Service
  *
@@ -32,11 +32,12 @@
  * @property {boolean} isJoint
  * @property {string[]} waitsFor
  * @property {ClusterNode[]} nodes
- * @property {{node: number, state: string, isUrgent: boolean, details: string, steps: string[]}[]} warnings the urgent ones first
+ * @property {{node: number, others: number[], state: string, isUrgent: boolean, details: string, steps: string[]}[]} warnings the urgent ones first; with `others`, no node is known to be wrong
  * @property {{connected: number, disconnected: number, openGuests: number | null}} players
  * @property {{waiting: number, active: number, ended: number}} rooms
  * @property {{size: number, averageWaitMs: number}} queue
  * @property {Service[]} services
+ * @property {number[]} erasures changes when an erasure begins or ends
  *
  * @typedef {object} Ticket
  * @property {string} playerId
@@ -70,14 +71,17 @@
  * @property {number | null} seconds
  * @property {string | null} winner
  * @property {End['places']} [places]
+ * @property {End} [result]
  * @property {string} reason `running` until it ends
  *
  * @typedef {{type: string, sequenceId: number, data: Record<string, any>, stateDelta?: any}} Message
  * @typedef {{id: string, name: string, speciesID: string, element: string, level: number, currentHp: number, maxHp: number}} Pet
  * @typedef {{id: string, name: string, rage: number, maxRage: number, activePet: string, team: Pet[]}} Fighter
- * @typedef {{status?: string, currentPhase?: string, currentTurn?: number, players?: Fighter[]}} BattleState
+ * @typedef {{status?: string, currentPhase?: string, currentTurn?: number, players?: Fighter[], $record?: Calls}} BattleState
+ * @typedef {{seat: number, choose?: any, timeout?: true, leave?: true, reason?: string}} Call a step of scripted rules
+ * @typedef {{steps?: Call[], players?: {id: string}[], rule_set?: {sides?: number[][]}}} Calls
  * @typedef {Room & {messages: Message[], stateNow: BattleState}} WholeRoom
- * @typedef {BattleRow & {messages: Message[], state: BattleState}} Report
+ * @typedef {BattleRow & {messages: Message[], state: BattleState, withoutMessages?: string}} Report
  *
  * @typedef {{playerId: string, playerName: string, isOnline: boolean, battles: number | null, wins: number | null}} PlayerRow
  *
@@ -86,7 +90,7 @@
  * @property {string} playerName
  * @property {boolean} isRegistered
  * @property {string | null} [externalId]
- * @property {{roomId: string, ruleSetId: string, opponentName: string, isYourTurn: boolean, msLeft: number | null}[]} [correspondence]
+ * @property {{roomId: string, ruleSetId: string, opponentName: string, players?: {id: string, name: string}[], isYourTurn: boolean, msLeft: number | null}[]} [correspondence]
  * @property {{sessionId: string, node: number, address: string, since: string, isProven: boolean}[]} sessions
  * @property {string | null} roomId
  * @property {{waitedMs: number} | null} ticket
@@ -94,7 +98,7 @@
  * @property {{ruleSetId: string, rating: number, rank: number, battles: number, wins: number}[]} ratings the best first
  * @property {{playerId: string, playerName: string}[]} blocked whom the player does not want to meet
  * @property {{by: string, reason: string, until: string | null} | null} ban
- * @property {{battleId: string, opponentName: string, result: 'won' | 'lost' | 'draw' | 'open' | 'abandoned', startedAt: string}[]} battles
+ * @property {{battleId: string, opponents: string[], partners: string[], result: 'won' | 'lost' | 'draw' | 'open' | 'abandoned', startedAt: string}[]} battles
  *
  * @typedef {object} Sample
  * @property {number} at
@@ -107,7 +111,7 @@
  * @property {number} answerMs
  * @property {number} syncMs how long the log waits for the disk
  *
- * @typedef {{at: string, kind: 'leader' | 'node' | 'service' | 'operator' | 'delivery', isBad: boolean, text: string}} Happening
+ * @typedef {{at: string, kind: 'leader' | 'election' | 'node' | 'warning' | 'service' | 'operator' | 'delivery', isBad: boolean, text: string}} Happening
  * @typedef {{everyMs: number, samples: Sample[], events: Happening[]}} Past
  */
 
@@ -117,6 +121,7 @@
  * @property {string | null} reason
  * @property {{playerId: string, place: number, result: string}[]} [places]
  * @property {{status: string}[]} [seats]
+ * @property {string[][]} [sides]
  */
 
 export {}

@@ -67,7 +67,7 @@ pub(crate) struct HistorySample {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct HistoryEvent {
     pub(crate) at: String,
-    /// `leader`, `node`, `service`, `operator` or `delivery`.
+    /// `leader`, `election` if no restart explains the new leader, `node`, `warning`, `service`, `operator` or `delivery`.
     pub(crate) kind: String,
     pub(crate) is_bad: bool,
     pub(crate) text: String,

@@ -12,7 +12,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 
-use self::extract::{Acting, Body, Params};
+use self::extract::{Acting, Body, Mention, Params};
 use crate::app::App;
 pub(crate) use crate::app::Operator;
 use crate::history::HistoryResponse;
@@ -101,7 +101,7 @@ pub(crate) fn action_routes(state: OperatorState) -> Router {
 pub(crate) struct ListQuery {
     /// Room filter, `live` or `ended`. All rooms if absent.
     pub(crate) state: Option<String>,
-    /// Part of a player's name.
+    /// Part of a player's name, or their id or external id.
     pub(crate) search: Option<String>,
     /// Rows to skip.
     pub(crate) offset: u64,

@@ -66,10 +66,10 @@ pub use starting::starting_router;
 pub(crate) use starting::with_exclusion;
 
 /// Builds the router with all routes.
-pub fn router(app: Arc<App>, pages: Router<Arc<App>>) -> Router {
+pub fn router(app: Arc<App>, pages: Router<Arc<App>>, has_workbench: bool) -> Router {
     let (routes, openapi) = described_routes(&app).split_for_parts();
     routes
-        .merge(docs::routes(&openapi, app.settings.pages.clone()))
+        .merge(docs::routes(&openapi, landing::links(&app.settings.pages, has_workbench)))
         .merge(pages)
         .fallback(landing::not_found)
         .method_not_allowed_fallback(landing::not_found)

@@ -60,6 +60,13 @@ impl NodeSetup {
         }
     }
 
+    /// Returns whether this node accepts every token that another one does.
+    pub(super) fn accepts_tokens_of(&self, other: &Self) -> bool {
+        let accepts =
+            |secret: &u64| *secret == self.signs_with || self.also_accepts.contains(secret);
+        accepts(&other.signs_with) && other.also_accepts.iter().all(accepts)
+    }
+
     fn conflicts_with(&self, other: &Self) -> bool {
         self.signs_with != other.signs_with
             && !(self.also_accepts.contains(&other.signs_with)

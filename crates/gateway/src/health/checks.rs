@@ -38,6 +38,8 @@ pub struct CheckResult {
     pub differences: BTreeMap<String, NodeId>,
     /// Whether it serves no players, because it would reject those of another node.
     pub is_excluded: bool,
+    /// Whether it accepts every token that this node does.
+    pub accepts_tokens: bool,
 }
 
 /// Checks the disks and settings of this node and its peers.
@@ -98,9 +100,16 @@ impl NodeChecks {
     pub fn result(&self, node: NodeId) -> Option<CheckResult> {
         let state = self.state.lock();
         let all = state.setups(self.cluster.node());
-        let is_excluded = all.get(&node)?.is_excluded;
+        let setup = all.get(&node)?;
+        let (is_excluded, accepts_tokens) =
+            (setup.is_excluded, setup.accepts_tokens_of(&state.own));
         let disk = state.peers.get(&node).map_or_else(|| self.cluster.disk_space(), |it| it.disk);
-        Some(CheckResult { disk, differences: agreement::differences(&all, node), is_excluded })
+        Some(CheckResult {
+            disk,
+            differences: agreement::differences(&all, node),
+            is_excluded,
+            accepts_tokens,
+        })
     }
 
     /// Returns the encoded report for another node.

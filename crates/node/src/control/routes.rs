@@ -214,7 +214,7 @@ async fn members(State(state): State<ControlState>) -> Json<ClusterState> {
         // While the node cannot serve, its view of the leader may be stale, even if that is the node itself.
         view.leader = None;
     }
-    Json(ClusterState { warnings: node_warnings(&state.app, &view), view, waits_for })
+    Json(ClusterState { warnings: node_warnings(&state.app), view, waits_for })
 }
 
 /// Request for a membership change, with a timeout.

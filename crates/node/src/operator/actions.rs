@@ -19,7 +19,7 @@ use serverv2_service::backend::AbortError;
 use serverv2_service::erasure::Receipt;
 use tokio::time::{Instant, sleep};
 
-use super::players::resolve::{self, Reference, account, catch_up, is_connected, label};
+use super::players::resolve::{self, Reference, account, catch_up, is_connected, mention};
 use super::{Acting, Action, Body, JsonResult, OperatorError};
 use crate::app::App;
 use crate::export::{Recipient, export};
@@ -95,7 +95,7 @@ pub(super) async fn kick(acting: Acting, Path(player): Path<String>, body: Bytes
         return Err(AccountError::ReasonTooLong.into());
     }
     let player = account(&acting.app, &player).await?;
-    let (name, was_connected) = (label(&player), is_connected(&acting.app, player.id));
+    let (name, was_connected) = (mention(&player), is_connected(&acting.app, player.id));
     if !reason.is_empty() {
         let (to, event) = (To::Player(player.id), Push::SessionClosing.name().to_owned());
         let data = serde_json::json!(SessionClosing::kicked(reason));
@@ -106,19 +106,22 @@ pub(super) async fn kick(acting: Acting, Path(player): Path<String>, body: Bytes
     let reach = acting.app.announcer.disconnect(player.id).await;
     let NoticeReach { nodes, total } = reach.map_err(|error| announce_error(&error))?;
     if !was_connected {
-        return Err(not_connected(&name));
+        return Err(not_connected(&name.shown));
     }
     let started = Instant::now();
     while nodes < total && is_connected(&acting.app, player.id) {
         if started.elapsed() > DISCONNECT_TIMEOUT {
             let text = format!(
-                "{name} may still be connected, because the request reached only {nodes} of {total} nodes: try again"
+                "{} may still be connected, because the request reached only {nodes} of {total} nodes: try again",
+                name.shown
             );
             return Err(OperatorError::retryable("NODE_AWAY", text));
         }
         sleep(POLL_INTERVAL).await;
     }
-    Ok(acting.done(format!("{name} was disconnected on {nodes} of {total} nodes")))
+    Ok(acting.done_about([&name], |[name]| {
+        format!("{name} was disconnected on {nodes} of {total} nodes")
+    }))
 }
 
 fn not_connected(name: &str) -> OperatorError {
@@ -135,17 +138,15 @@ pub(super) async fn block<const BLOCKED: bool>(
     let blocks = app.cluster.read(|_, records| BlocksView::new(records).list(player.id)).value;
     // A block can outlast the account of the blocked player.
     let other = resolve::player(app, &other, |id| !BLOCKED && blocks.contains(&id)).await?;
-    let (name, other_name) = (label(&player), other.label());
-    let message = match (blocks.contains(&other.id), BLOCKED) {
-        (false, true) => format!("{name} has blocked {other_name}: they will no longer be matched"),
-        (true, true) => format!("{name} had already blocked {other_name}"),
-        (true, false) => format!("{name} no longer blocks {other_name}"),
-        (false, false) if player.id == other.id => return Err(AccountError::SelfBlock.into()),
-        (false, false) => {
-            let text = format!("{name} has not blocked {other_name}");
-            return Err(OperatorError::new("NOT_BLOCKED", text));
+    let (name, other_name) = (mention(&player), other.mention());
+    let was_blocked = blocks.contains(&other.id);
+    if !was_blocked && !BLOCKED {
+        if player.id == other.id {
+            return Err(AccountError::SelfBlock.into());
         }
-    };
+        let text = format!("{} has not blocked {}", name.shown, other_name.shown);
+        return Err(OperatorError::new("NOT_BLOCKED", text));
+    }
     let changed = app.service.set_blocked(player.id, other.id, BLOCKED).await;
     changed.map_err(|error| match error.rejection() {
         Some(rejection @ Rejection::BlocksFull) => {
@@ -154,19 +155,25 @@ pub(super) async fn block<const BLOCKED: bool>(
         }
         _ => error.into(),
     })?;
-    Ok(acting.done(message))
+    Ok(acting.done_about([&name, &other_name], |[name, other]| match (was_blocked, BLOCKED) {
+        (false, true) => format!("{name} has blocked {other}: they will no longer be matched"),
+        (true, true) => format!("{name} had already blocked {other}"),
+        (_, false) => format!("{name} no longer blocks {other}"),
+    }))
 }
 
 /// Undoes a binding of an email address that was made with a guest's public id alone.
 pub(super) async fn unbind(acting: Acting, Path(player): Path<String>) -> Action {
     let player = account(&acting.app, &player).await?;
-    let name = label(&player);
+    let name = mention(&player);
     if !acting.app.service.undo_unproven_binding(&player).await? {
-        let text = format!("no email address was bound to {name} with their public id alone");
+        let text =
+            format!("no email address was bound to {} with their public id alone", name.shown);
         return Err(OperatorError::new("NOT_UNPROVEN", text));
     }
-    let message = format!("{name} is a guest again, without the email address and its logins");
-    Ok(acting.done(message))
+    Ok(acting.done_about([&name], |[name]| {
+        format!("{name} is a guest again, without the email address and its logins")
+    }))
 }
 
 /// Result of erasing a player, as a sentence and as a machine-readable receipt.

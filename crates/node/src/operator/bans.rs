@@ -11,7 +11,7 @@ use serverv2_service::accounts::AccountError;
 use serverv2_service::bans::{self, BanRequest, BanRow, Bans};
 
 use super::players::resolve;
-use super::{Acting, Action, Body, JsonResult, OperatorError, Params, ROWS_MAX};
+use super::{Acting, Action, Body, JsonResult, Mention, OperatorError, Params, ROWS_MAX};
 use crate::app::App;
 
 /// Either a player, by id or unique name, or a network.
@@ -48,17 +48,17 @@ impl BanSubject {
         &self,
         app: &App,
         allow_without_account: impl Fn(PlayerId) -> bool,
-    ) -> Result<(BanTarget, String), OperatorError> {
+    ) -> Result<(BanTarget, Mention), OperatorError> {
         match self {
             Self { player: Some(player), network: None } => {
                 let player = resolve::player(app, player, allow_without_account).await?;
-                Ok((BanTarget::Player(player.id), player.label()))
+                Ok((BanTarget::Player(player.id), player.mention()))
             }
             Self { player: None, network: Some(network) } => {
                 let network: Network = network.parse().map_err(|error| {
                     super::invalid(format!("{:?} is {error}", network.escape_debug().to_string()))
                 })?;
-                Ok((BanTarget::Network(network), network.to_string()))
+                Ok((BanTarget::Network(network), Mention::plain(network.to_string())))
             }
             _ => Err(super::invalid("specify either a player or a network".to_owned())),
         }
@@ -87,8 +87,10 @@ pub(super) async fn put(acting: Acting, Body(body): Body<PutBanRequest>) -> Acti
     let request = BanRequest { target, duration, reason, by: acting.by.0.to_string() };
     let longer_ban = request.shortens(&acting.app.cluster).await?.as_ref().map(describe);
     if keep_longer && let Some(longer_ban) = &longer_ban {
-        let text =
-            format!("{name} already has a longer ban, which this one would replace: {longer_ban}");
+        let text = format!(
+            "{} already has a longer ban, which this one would replace: {}",
+            name.shown, longer_ban.shown
+        );
         return Err(OperatorError::new("BAN_IS_LONGER", text));
     }
     let closed = bans::put(&acting.app.cluster, request).await.map_err(to_operator_error)?;
@@ -98,21 +100,21 @@ pub(super) async fn put(acting: Acting, Body(body): Body<PutBanRequest>) -> Acti
         closed => format!("{closed} connections were closed"),
     };
     let duration = seconds.map_or_else(|| " until the ban is lifted".to_owned(), format_duration);
-    let shortened = longer_ban
-        .map(|longer_ban| format!("; this shortens and replaces an earlier ban: {longer_ban}"));
-    let shortened = shortened.unwrap_or_default();
-    Ok(acting.done(format!("{name} is banned{duration}; {sessions}{shortened}")))
+    let shortens =
+        longer_ban.as_ref().map_or("", |_| "; this shortens and replaces an earlier ban: ");
+    Ok(acting.done_about([&name, &longer_ban.unwrap_or_default()], |[name, longer_ban]| {
+        format!("{name} is banned{duration}; {sessions}{shortens}{longer_ban}")
+    }))
 }
 
-/// Returns the end, issuer and reason of a ban.
-fn describe(BanRow { until, by, reason, .. }: &BanRow) -> String {
+/// Returns the end, issuer and reason of a ban. The reason may name the player.
+fn describe(BanRow { until, by, reason, .. }: &BanRow) -> Mention {
     let end =
         until.as_ref().map_or_else(|| "permanent".to_owned(), |until| format!("until {until}"));
-    if reason.is_empty() {
-        format!("{end}, by {by}")
-    } else {
-        format!("{end}, by {by}, for {reason:?}")
-    }
+    let logged = format!("{end}, by {by}");
+    let shown =
+        if reason.is_empty() { logged.clone() } else { format!("{logged}, for {reason:?}") };
+    Mention { shown, logged }
 }
 
 fn format_duration(seconds: u64) -> String {
@@ -134,7 +136,7 @@ pub(super) async fn lift(acting: Acting, Body(subject): Body<BanSubject>) -> Act
         BanTarget::Network(network) => bans::covering(cluster, network),
         BanTarget::Player(_) => None,
     };
-    let message = match (was_banned, covering_ban) {
+    let sentence = |[name]: [&str; 1]| match (was_banned, &covering_ban) {
         (true, None) => format!("{name} is no longer banned"),
         (true, Some(covering_ban)) => {
             format!("the ban on {name} was lifted, but the ban on {covering_ban} still covers it")
@@ -145,9 +147,9 @@ pub(super) async fn lift(acting: Acting, Body(subject): Body<BanSubject>) -> Act
         }
     };
     if !was_banned {
-        return Err(OperatorError::new("NOT_BANNED", message));
+        return Err(OperatorError::new("NOT_BANNED", sentence([&name.shown])));
     }
-    Ok(acting.done(message))
+    Ok(acting.done_about([&name], sentence))
 }
 
 fn to_operator_error(error: AccountError) -> OperatorError {

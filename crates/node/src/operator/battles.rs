@@ -10,7 +10,7 @@ use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::places::Place;
 use serverv2_battle::recording::Reader;
 use serverv2_battle::results::{SeatResult, WireResult};
-use serverv2_machine::ReportId;
+use serverv2_machine::{CorrespondenceView, ReportId, ResultsView, RoomId, Sides};
 use serverv2_stores::reports::{Listing, Report, ReportMetadata, ReportSeat, ReportSide};
 
 use super::{JsonResult, ListQuery, OperatorError, Params};
@@ -88,19 +88,28 @@ pub(super) async fn list(
     }))
 }
 
-/// Returns a report, by its own id or its room's.
+/// Returns a report, by its own id or its room's. A battle without one still has its result.
 pub(super) async fn details(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
 ) -> JsonResult<BattleDetails> {
-    let mut found = app.reports.store.find(&id).await?;
-    if let (None, Ok(room)) = (&found, id.parse()) {
-        found = app.reports.store.find(&ReportId::for_room(room).to_string()).await?;
-    }
-    let report = found.ok_or_else(|| {
-        OperatorError::not_found("BATTLE_UNKNOWN", format!("there is no report for battle {id}"))
-    })?;
-    let (report, body) = app.reports.store.read(report, Reader::Studio, None).await?;
+    let report_id = id.parse().ok().map(ReportId::for_room).or_else(|| ReportId::parse(&id));
+    let key = report_id.map_or_else(|| id.clone(), |it| it.to_string());
+    let (report, body) = match app.reports.store.find(&key).await? {
+        Some(report) => app.reports.store.read(report, Reader::Studio, None).await?,
+        None => {
+            let result = report_id.and_then(|id| {
+                app.cluster.read(|_, records| ResultsView::new(records).for_report(id)).value
+            });
+            let result = result.ok_or_else(|| {
+                OperatorError::not_found(
+                    "BATTLE_UNKNOWN",
+                    format!("there is no report for battle {id}"),
+                )
+            })?;
+            (Report::from_result(&result), None)
+        }
+    };
     let empty = |text: &str| RawValue::from_string(text.to_owned()).unwrap_or_default();
     let (messages, state) = match body {
         Some(body) => (body.messages, body.final_state),
@@ -108,6 +117,41 @@ pub(super) async fn details(
     };
     let without_messages = report.metadata.without_messages().filter(|_| messages.get() == "[]");
     Ok(Json(BattleDetails { row: row(&app, report), messages, state, without_messages }))
+}
+
+/// Returns a report's room, which a database does not store.
+fn room(app: &App, report: &Report) -> Option<RoomId> {
+    if let ReportMetadata::Embedded { room, .. } = &report.metadata {
+        return room.parse().ok();
+    }
+    let id = ReportId::parse(&report.id)?;
+    let found = app.cluster.read(|machine, records| {
+        if let Some(result) = ResultsView::new(records).for_report(id) {
+            return Some(result.room);
+        }
+        let players = report.players().into_iter().filter(|_| report.end.is_none());
+        players.filter_map(|it| it.player.parse().ok()).find_map(|player| {
+            let idle = CorrespondenceView::new(records).of_player(player);
+            let live = machine.live_rooms_of(player).map(|room| room.id);
+            live.chain(idle.into_iter().map(|it| it.0)).find(|it| ReportId::for_room(*it) == id)
+        })
+    });
+    found.value
+}
+
+/// Returns the sides of a battle, as its result or else its rule set names them.
+pub(super) fn sides(app: &App, report: &Report) -> Sides {
+    let sides = room(app, report).and_then(|room| {
+        let found = app.cluster.read(|machine, records| {
+            let ended = ResultsView::new(records).get(room).map(|it| it.sides);
+            let running = || Some(machine.room(room)?.mode?.sides.0.clone());
+            ended
+                .or_else(running)
+                .or_else(|| Some(CorrespondenceView::new(records).get(room)?.sides.0))
+        });
+        found.value
+    });
+    sides.unwrap_or_default()
 }
 
 fn row(app: &App, mut report: Report) -> BattleRow {
@@ -121,10 +165,7 @@ fn row(app: &App, mut report: Report) -> BattleRow {
         |seat: &ReportSeat| Some(Place::new(seat.side.player.parse().ok()?, seat.standing?));
     BattleRow {
         battle_id: report.id.clone(),
-        room_id: match &report.metadata {
-            ReportMetadata::Embedded { room, .. } => Some(room.clone()),
-            ReportMetadata::Stored(_) => None,
-        },
+        room_id: room(app, &report).map(|it| it.to_string()),
         players: report.players().into_iter().map(player).collect(),
         places: report.seats.iter().filter_map(place).collect(),
         started_at: iso_timestamp(report.started),

@@ -23,6 +23,31 @@ impl Acting {
         self.by.record(&self.app, &message);
         Json(ActionResult { message })
     }
+
+    /// Like [`Self::done`], for a sentence with personal data. An erasure reaches the history, but not the logs.
+    pub(super) fn done_about<const N: usize>(
+        &self,
+        mentions: [&Mention; N],
+        sentence: impl Fn([&str; N]) -> String,
+    ) -> Json<ActionResult> {
+        let message = sentence(mentions.map(|it| it.shown.as_str()));
+        self.by.record_as(&self.app, &sentence(mentions.map(|it| it.logged.as_str())), &message);
+        Json(ActionResult { message })
+    }
+}
+
+/// A part of a sentence as operators see it, and as it is logged: without names or free text.
+#[derive(Default)]
+pub(super) struct Mention {
+    pub(super) shown: String,
+    pub(super) logged: String,
+}
+
+impl Mention {
+    /// Returns a mention without personal data.
+    pub(super) fn plain(text: String) -> Self {
+        Self { shown: text.clone(), logged: text }
+    }
 }
 
 impl FromRequestParts<Arc<App>> for Acting {

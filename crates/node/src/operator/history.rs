@@ -1,16 +1,18 @@
-//! Fills the [`History`] with periodic metric samples, and with the elections, nodes joining and leaving, and service
-//! outages that it detects by polling once a second.
+//! Fills the [`History`] with periodic metric samples, and with the elections, nodes joining and leaving, their
+//! warnings, and service outages that it detects by polling once a second.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_base::system::random;
+use serverv2_machine::{Incarnation, NodeId};
 use serverv2_raft::{ConsensusMetrics, HistogramCounts};
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::info;
 
 use super::overview;
+use super::warnings::{NodeWarning, SHORT_OF_SPACE, node_warnings};
 use crate::app::App;
 use crate::history::{History, HistorySample, SAMPLE_INTERVAL};
 
@@ -34,9 +36,13 @@ async fn poll_loop(app: Weak<App>) {
     for poll in 0_u64.. {
         ticker.tick().await;
         let Some(app) = app.upgrade() else { return };
-        let now = ObservedState::observe(&app);
-        // The first poll records the leader, which may have been elected while this node was down.
-        let before = previous.unwrap_or_else(|| ObservedState { leader: None, ..now.clone() });
+        let now = ObservedState::observe(&app, previous.as_ref());
+        // The first poll records the leader and the warnings, which may date from while this node was down.
+        let before = previous.unwrap_or_else(|| ObservedState {
+            leader: None,
+            warnings: BTreeMap::new(),
+            ..now.clone()
+        });
         now.record_changes(&before, &app.history);
         previous = Some(now);
         if poll % POLLS_PER_SAMPLE == 0 {
@@ -79,6 +85,12 @@ fn totals(counts: &HistogramCounts) -> (u64, u64) {
 struct ObservedState {
     leader: Option<u64>,
     term: u64,
+    /// The process that was last known to lead, while it runs and is not draining.
+    incumbent: Option<(NodeId, Incarnation)>,
+    /// Whether that of the previous poll still does, so that no restart explains a new term.
+    is_undisturbed: bool,
+    /// The warnings about each node, by their state. A node that is down keeps its last ones.
+    warnings: BTreeMap<(u64, String), NodeWarning>,
     /// For each node, whether it is live and whether it is not draining.
     nodes: BTreeMap<u64, (bool, bool)>,
     /// State and description of each service, by name.
@@ -86,8 +98,25 @@ struct ObservedState {
 }
 
 impl ObservedState {
-    fn observe(app: &App) -> Self {
+    fn observe(app: &App, before: Option<&Self>) -> Self {
         let status = app.cluster.status();
+        let process = |id: NodeId| {
+            let found = app.cluster.read(|machine, _| {
+                let node = machine.nodes().find(|it| it.id == id && it.live && !it.draining)?;
+                Some((id, node.incarnation))
+            });
+            found.value
+        };
+        let survivor = before.and_then(|it| it.incumbent).filter(|it| process(it.0) == Some(*it));
+        let mut warnings = before.map(|it| it.warnings.clone()).unwrap_or_default();
+        warnings.retain(|(node, _), _| {
+            status.members.contains(&NodeId(*node)) && app.checks.result(NodeId(*node)).is_none()
+        });
+        // Free space may hover around the earlier threshold of a disk.
+        for it in node_warnings(app).iter().filter(|it| it.is_urgent || it.state != SHORT_OF_SPACE)
+        {
+            warnings.extend(it.nodes().map(|node| ((node, it.state.clone()), it.clone())));
+        }
         let nodes = app.cluster.read(|machine, _| {
             machine.nodes().map(|node| (node.id.0, (node.live, !node.draining))).collect()
         });
@@ -95,6 +124,9 @@ impl ObservedState {
         Self {
             leader: status.leader.map(|node| node.0),
             term: status.term,
+            incumbent: status.leader.filter(|_| status.ready).map_or(survivor, process),
+            is_undisturbed: survivor.is_some(),
+            warnings,
             nodes: nodes.value,
             services: services.into_iter().map(|it| (it.name, (it.state, it.text))).collect(),
         }
@@ -106,7 +138,11 @@ impl ObservedState {
                 Some(leader) => {
                     let text = format!("node {leader} is the leader in term {}", self.term);
                     info!(raft.term = self.term, "{text}");
-                    history.add("leader", false, &text);
+                    history.add(
+                        if self.is_undisturbed { "election" } else { "leader" },
+                        false,
+                        &text,
+                    );
                 }
                 None if before.leader.is_some() => {
                     history.add("leader", true, "no known leader");
@@ -128,6 +164,25 @@ impl ObservedState {
                 }
                 _ => {}
             }
+        }
+        for (key, warning) in self.warnings.iter().filter(|(key, it)| key.0 == it.node) {
+            let is_known = |was: &NodeWarning| {
+                was.is_urgent == warning.is_urgent && was.others == warning.others
+            };
+            if !before.warnings.get(key).is_some_and(is_known) {
+                history.add(
+                    "warning",
+                    true,
+                    &format!("{}. {}", warning.headline(), warning.details),
+                );
+            }
+        }
+        for (node, state) in before.warnings.keys().filter(|it| !self.warnings.contains_key(*it)) {
+            let text = match state.as_str() {
+                SHORT_OF_SPACE => format!("the disk alarm of node {node} has ended"),
+                state => format!("node {node} is no longer reported as {state}"),
+            };
+            history.add("warning", false, &text);
         }
         for (name, (state, text)) in &self.services {
             let was = before.services.get(name).map(|(state, _)| state);
@@ -151,6 +206,9 @@ mod tests {
         ObservedState {
             leader,
             term,
+            incumbent: None,
+            is_undisturbed: false,
+            warnings: BTreeMap::new(),
             nodes: nodes
                 .iter()
                 .map(|(node, live, not_draining)| (*node, (*live, *not_draining)))

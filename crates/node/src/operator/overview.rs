@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::health::condition::NodeReport;
-use serverv2_machine::NodeId;
+use serverv2_machine::{ErasuresView, NodeId};
 use serverv2_raft::{DiskSpace, MemberView, MembersView};
 
 use super::warnings::{NodeWarning, node_warnings};
@@ -36,6 +36,8 @@ pub(crate) struct Overview {
     pub(crate) rooms: RoomCounts,
     pub(crate) queue: QueueCounts,
     pub(crate) services: Vec<ServiceStatus>,
+    /// Changes when an erasure begins or ends. A page must then drop what it has kept of earlier responses.
+    pub(crate) erasures: [u64; 2],
 }
 
 /// A cluster member.
@@ -64,7 +66,7 @@ pub(crate) struct NodeRow {
     pub(crate) disk: Option<DiskSpace>,
     #[serde(rename = "homeRooms")]
     pub(crate) coordinated_rooms: usize,
-    /// URL of the node's console.
+    /// URL of the node's console, if that accepts this node's tokens.
     pub(crate) console: Option<String>,
 }
 
@@ -124,10 +126,19 @@ pub(super) async fn build(State(app): State<Arc<App>>) -> Json<Overview> {
         // If the console has its own port, only its node knows the address.
         let pages = &app.settings.pages;
         let has_console = pages.console && pages.console_bind.is_none();
-        let disk = app.checks.result(NodeId(member.node)).and_then(|it| it.disk);
-        NodeRow { console: row.console.filter(|_| has_console), disk, ..row }
+        let checked = app.checks.result(NodeId(member.node));
+        let opens = has_console && checked.as_ref().is_some_and(|it| it.accepts_tokens);
+        NodeRow {
+            console: row.console.filter(|_| opens),
+            disk: checked.and_then(|it| it.disk),
+            ..row
+        }
     };
     let nodes = view.members.iter().map(row).collect();
+    let erasures = app.cluster.read(|_, records| {
+        let view = ErasuresView::new(records);
+        [view.count(), view.scrub_requested()]
+    });
     Json(Overview {
         at: iso_timestamp(serverv2_machine::WallTime(random::wall_ms())),
         seen_by: view.seen_by,
@@ -138,7 +149,7 @@ pub(super) async fn build(State(app): State<Arc<App>>) -> Json<Overview> {
         is_joint: view.is_joint,
         waits_for: app.readiness.waits_for_cluster(),
         nodes,
-        warnings: node_warnings(&app, &view),
+        warnings: node_warnings(&app),
         players: PlayerCounts {
             connected: stats.players.connected,
             disconnected: stats.players.disconnected,
@@ -154,6 +165,7 @@ pub(super) async fn build(State(app): State<Arc<App>>) -> Json<Overview> {
             average_wait_ms: stats.matchmaking.average_wait_time,
         },
         services: services(&app),
+        erasures: erasures.value,
     })
 }
 

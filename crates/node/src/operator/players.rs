@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::sockets::correspondence::{Correspondence, CorrespondenceBattle};
-use serverv2_machine::{BanTarget, BansView, BlocksView, PlayerId, WallTime};
+use serverv2_machine::{BanTarget, BansView, BlocksView, PlayerId, Seat, WallTime};
 use serverv2_service::bans::BanRow;
-use serverv2_stores::reports::{Listing, PlayerReport, RankedRating};
+use serverv2_stores::reports::{FoundPlayer, Listing, Page, PlayerReport, RankedRating};
 
 pub(super) use self::resolve::account;
 use super::{JsonResult, ListQuery, OperatorError, Params};
@@ -134,7 +134,14 @@ pub struct NamedPlayer {
 #[serde(rename_all = "camelCase")]
 pub struct PlayerBattleRow {
     pub battle_id: String,
+    /// The `opponents`, separated by commas.
     pub opponent_name: String,
+    /// Names of the players on the other sides.
+    #[serde(default)]
+    pub opponents: Vec<String>,
+    /// Names of the other players on this player's side.
+    #[serde(default)]
+    pub partners: Vec<String>,
     /// `won`, `lost`, `draw`, `abandoned` or `open`.
     pub result: String,
     pub started_at: String,
@@ -166,20 +173,33 @@ pub(super) async fn list(
     Ok(Json(PlayerList { total, players: online.into_iter().map(row).collect() }))
 }
 
+/// Finds players by their id or external id, and then by a part of their name.
 async fn find(app: &App, term: &str, limit: usize) -> Result<PlayerList, OperatorError> {
-    let found = app.reports.store.search(term, limit).await?;
+    let Page { rows: mut found, mut total } = app.reports.store.search(term, limit).await?;
+    for id in resolve::identified_by(app, term) {
+        if found.iter().all(|it| it.id != id.as_str())
+            && let Some(account) = app.accounts.player(id).await?
+        {
+            let stats = app.reports.store.stats(id.as_str()).await?.unwrap_or_default();
+            total += u64::from(!account.name.to_lowercase().contains(&term.to_lowercase()));
+            found.insert(
+                0,
+                FoundPlayer { id: id.to_string(), name: account.name.to_string(), stats },
+            );
+        }
+    }
     let is_online = |id: &str| id.parse().is_ok_and(|id| resolve::is_connected(app, id));
-    let players: Vec<_> = found
-        .into_iter()
-        .map(|player| PlayerSummary {
-            is_online: is_online(&player.id),
-            player_id: player.id,
-            player_name: player.name,
-            battles: Some(player.stats.battles()),
-            wins: Some(player.stats.wins),
-        })
-        .collect();
-    Ok(PlayerList { total: players.len(), players })
+    let players = found.into_iter().take(limit).map(|player| PlayerSummary {
+        is_online: is_online(&player.id),
+        player_id: player.id,
+        player_name: player.name,
+        battles: Some(player.stats.battles()),
+        wins: Some(player.stats.wins),
+    });
+    Ok(PlayerList {
+        total: usize::try_from(total).unwrap_or(usize::MAX),
+        players: players.collect(),
+    })
 }
 
 /// Returns the details of a player.
@@ -242,7 +262,7 @@ pub(super) async fn details(
                 player_name: names.get(&other).map(|name| name.to_string()).unwrap_or_default(),
             })
             .collect(),
-        battles: battles.rows.iter().map(battle_row).collect(),
+        battles: battles.rows.iter().map(|it| battle_row(&app, it)).collect(),
         ban: ban.map(|ban| BanRow::new(BanTarget::Player(id), &ban, Some(player.name.to_string()))),
     }))
 }
@@ -257,7 +277,7 @@ fn rating(RankedRating { rule_set, rating, rank, .. }: RankedRating) -> RatingRo
     }
 }
 
-fn battle_row(own: &PlayerReport) -> PlayerBattleRow {
+fn battle_row(app: &App, own: &PlayerReport) -> PlayerBattleRow {
     let report = &own.report;
     let result = match (&report.end, own.is_winner()) {
         (None, _) => "open",
@@ -266,9 +286,19 @@ fn battle_row(own: &PlayerReport) -> PlayerBattleRow {
         (Some(_), None) if report.result == "draw" => "draw",
         (Some(_), None) => "abandoned",
     };
+    let sides = super::battles::sides(app, report);
+    let (mut opponents, mut partners) = (Vec::new(), Vec::new());
+    let own_seat = Seat::ALL[own.own_seat];
+    for (seat, player) in Seat::ALL.into_iter().zip(report.players()).filter(|it| it.0 != own_seat)
+    {
+        let names = if sides.are_partners(own_seat, seat) { &mut partners } else { &mut opponents };
+        names.push(player.name.clone());
+    }
     PlayerBattleRow {
         battle_id: report.id.clone(),
-        opponent_name: own.opponent().name.clone(),
+        opponent_name: if opponents.is_empty() { "-".to_owned() } else { opponents.join(", ") },
+        opponents,
+        partners,
         result: result.to_owned(),
         started_at: iso_timestamp(report.started),
     }

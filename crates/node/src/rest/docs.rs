@@ -14,7 +14,6 @@ use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use axum::http::{HeaderMap, Method, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use serverv2_config::PageSettings;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::tag::TagBuilder;
 use utoipa::openapi::{
@@ -59,7 +58,17 @@ pub(super) fn base_document() -> OpenApi {
         .bearer_format("JWT")
         .description(Some("The `accessToken` returned by binding an email address, recovering an account or refreshing tokens."))
         .build();
+    let secret = |setting: &str| {
+        let text = format!(
+            "The value of the server's setting `{setting}`, for the studio's own backend only."
+        );
+        SecurityScheme::Http(
+            HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(text)).build(),
+        )
+    };
     let components = ComponentsBuilder::new()
+        .security_scheme("BACKEND_SECRET", secret("BACKEND_SECRET"))
+        .security_scheme("EXTERNAL_LOGIN_SECRET", secret("EXTERNAL_LOGIN_SECRET"))
         .security_scheme("bearer", SecurityScheme::Http(bearer))
         .schema(ErrorBody::name(), ErrorBody::schema())
         .schema(TooMany::name(), TooMany::schema())
@@ -92,14 +101,15 @@ pub(super) fn base_document() -> OpenApi {
 pub(super) const ROUTES: [&str; 4] =
     ["/asyncapi.json", "/api-docs.json", "/api-docs", "/api-docs/{*asset}"];
 
-/// Returns the routes that serve the API documents. `described` is the OpenAPI document of the other routes.
+/// Returns the routes that serve the API documents. `described` is the OpenAPI document of the other routes, and
+/// `links` are those of the landing page.
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     described: &OpenApi,
-    pages: PageSettings,
+    links: String,
 ) -> Router<S> {
     let document = published(described);
     let index_page =
-        async move |method, uri, headers| landing::page(&pages, method, uri, headers).await;
+        async move |method, uri, headers| landing::page(&links, method, uri, headers).await;
     Router::new()
         .route("/", get(index_page))
         .route("/asyncapi.json", get(async_api))

@@ -69,7 +69,7 @@ struct ExternalLogin<'a> {
         ),
         responses::BodyRejected, responses::RateLimited, responses::Unavailable,
     ),
-    security(("bearer" = [])),
+    security(("EXTERNAL_LOGIN_SECRET" = [])),
 )]
 pub(super) async fn log_in(
     State(app): State<Arc<App>>,

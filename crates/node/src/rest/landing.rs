@@ -21,15 +21,10 @@ const LANDING_CSP: &str = "default-src 'none'; style-src 'unsafe-inline'; img-sr
 const PREFIX_HEADER: &str = "x-forwarded-prefix";
 
 /// `GET /`.
-pub(super) async fn page(
-    pages: &PageSettings,
-    method: Method,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Response {
+pub(super) async fn page(links: &str, method: Method, uri: Uri, headers: HeaderMap) -> Response {
     let mut response = match accepts(&headers, "text/html") {
         true => {
-            let page = PAGE.replace("{base}", &base(&headers)).replace("{pages}", &links(pages));
+            let page = PAGE.replace("{base}", &base(&headers)).replace("{pages}", links);
             ([(CONTENT_SECURITY_POLICY, LANDING_CSP)], Html(page)).into_response()
         }
         false => not_found(method, uri, headers).await,
@@ -39,12 +34,13 @@ pub(super) async fn page(
 }
 
 /// Returns the links to the optional pages that are enabled.
-fn links(pages: &PageSettings) -> String {
+pub(super) fn links(pages: &PageSettings, has_workbench: bool) -> String {
     let link = |is_enabled: bool, path: &str, text: &str| {
         let line = format!("<li><a href=\"{path}\"><b>{text}</b><code>/{path}</code></a></li>\n");
         if is_enabled { line } else { String::new() }
     };
-    link(pages.play, "play/", "Play against another player or a bot")
+    link(has_workbench, "rules/", "Workbench: try out your rules")
+        + &link(pages.play, "play/", "Play against another player or a bot")
         + &link(pages.console && pages.console_bind.is_none(), "console/", "Operator console")
 }
 

@@ -373,7 +373,7 @@ async fn search(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repor
     let term = query.search()?;
     let limit = query.search_limit()?;
     let found = reports(&app).search(term, limit).await.map_err(|error| storage_error(&error))?;
-    Ok(json(StatusCode::OK, &FoundPlayers { data: found.iter().map(FoundRow::new).collect() }))
+    Ok(json(StatusCode::OK, &FoundPlayers { data: found.rows.iter().map(FoundRow::new).collect() }))
 }
 
 /// Get statistics over all ended battles.

@@ -23,7 +23,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use serverv2_config::Settings;
+use serverv2_config::{Mode, Settings};
 use serverv2_gateway::health::LocalReadiness;
 use serverv2_gateway::net;
 use serverv2_gateway::net::{AcceptedStream, Connection, LocalConnections};
@@ -37,7 +37,7 @@ use tower::ServiceExt;
 use tracing::{debug, info, warn};
 
 use crate::app::App;
-use crate::pages::play;
+use crate::pages::{play, workbench};
 use crate::rest;
 
 mod body;
@@ -68,7 +68,10 @@ pub fn service(app: &Arc<App>) -> Router {
 
 /// Builds the routes, merges `extra_routes` into them, and adds the layers, outermost last.
 fn service_with(app: &Arc<App>, extra_routes: Router) -> Router {
-    let routes = rest::with_first_use(rest::router(app.clone(), play::routes(app)), app);
+    let has_workbench =
+        app.settings.mode == Mode::Dev && workbench::rules_dir(&app.settings).is_some();
+    let routes =
+        rest::with_first_use(rest::router(app.clone(), play::routes(app), has_workbench), app);
     let routes = app.gateway.wrap_routes(routes.merge(extra_routes));
     let routes = rest::with_exclusion(routes, app.readiness.clone());
     let service = rest::with_cors(rest::with_metrics(routes, app), &app.settings);

@@ -172,11 +172,11 @@ impl Reports for EmbeddedReports {
         )
     }
 
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Vec<FoundPlayer>> {
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Page<FoundPlayer>> {
         Box::pin(async move {
             let found = self.names.search(term, limit).await;
             // The name index is being built, so a retry will soon succeed.
-            let found = found.map_err(|_| StoreError::NoCluster)?;
+            let Page { rows: found, total } = found.map_err(|_| StoreError::NoCluster)?;
             let players = self.cluster.read(|_, records| {
                 let view = ReportsView::new(records);
                 let found = found.iter().filter_map(|id| {
@@ -186,7 +186,7 @@ impl Reports for EmbeddedReports {
                 });
                 found.collect()
             });
-            Ok(players.value)
+            Ok(Page { rows: players.value, total })
         })
     }
 }

@@ -21,6 +21,7 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 
 mod index;
 
+use super::queries::Page;
 use index::{NameIndex, SearchRank};
 
 /// Number of accounts read at a time. Applying entries is blocked during a read.
@@ -160,7 +161,7 @@ impl LocalNames {
         &self,
         term: &str,
         limit: usize,
-    ) -> Result<Vec<PlayerId>, NameSearchError> {
+    ) -> Result<Page<PlayerId>, NameSearchError> {
         let (index, recent) = self.caught_up().await?;
         let term = lower(term);
         // A million names take a few milliseconds, too long for a thread that serves sockets.

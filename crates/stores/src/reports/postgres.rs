@@ -243,7 +243,7 @@ impl Reports for PostgresReports {
         Box::pin(self.read(move |_| read::named(&self.database.pool, name, limit)))
     }
 
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Vec<FoundPlayer>> {
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Page<FoundPlayer>> {
         Box::pin(self.read(move |_| read::search(&self.database.pool, term, limit)))
     }
 }

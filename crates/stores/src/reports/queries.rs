@@ -66,8 +66,8 @@ pub trait Reports: Send + Sync {
     /// Returns up to `limit` players who have exactly this name, including letter case.
     fn named<'a>(&'a self, name: &'a str, limit: usize) -> StoreFuture<'a, Vec<PlayerId>>;
 
-    /// Returns the players whose name contains `term`.
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Vec<FoundPlayer>>;
+    /// Returns the first page of the players whose name contains `term`.
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Page<FoundPlayer>>;
 }
 
 /// One side of a reported battle.
@@ -209,6 +209,16 @@ pub(crate) fn final_result(
 }
 
 impl Report {
+    /// Returns what a result tells of a battle whose report is not stored.
+    pub fn from_result(result: &ResultRecord) -> Self {
+        let (row, details) = result.to_report();
+        let mut report = Self::from_row(&row, &details);
+        if let ReportMetadata::Embedded { without_messages, .. } = &mut report.metadata {
+            *without_messages = Some("no report is stored".to_owned());
+        }
+        report
+    }
+
     /// Returns the players, in the order of their seats.
     pub fn players(&self) -> Vec<&ReportSide> {
         match self.seats.is_empty() {

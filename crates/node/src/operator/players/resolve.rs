@@ -12,7 +12,7 @@ use serverv2_machine::{BansView, Player, PlayerId, Records, SecretId, WallTime, 
 use tokio::time::timeout;
 
 use crate::app::App;
-use crate::operator::OperatorError;
+use crate::operator::{Mention, OperatorError};
 
 /// Maximum number of candidates listed in the error for an ambiguous reference.
 const CANDIDATES_SHOWN: usize = 10;
@@ -43,15 +43,29 @@ pub(in crate::operator) struct Resolved {
 }
 
 impl Resolved {
-    /// Returns the name and the id, for messages.
-    pub(in crate::operator) fn label(&self) -> String {
-        self.account.as_ref().map_or_else(|| self.id.to_string(), label)
+    /// Returns the name, if there is an account, and the id.
+    pub(in crate::operator) fn mention(&self) -> Mention {
+        self.account.as_ref().map_or_else(|| Mention::plain(self.id.to_string()), mention)
     }
 }
 
 /// Returns a player's name and id, for messages.
-pub(in crate::operator) fn label(player: &Player) -> String {
-    format!("{} ({})", player.name.escape_debug(), player.id)
+pub(in crate::operator) fn mention(player: &Player) -> Mention {
+    let shown = format!("{} ({})", player.name.escape_debug(), player.id);
+    Mention { shown, logged: format!("player {}", player.id) }
+}
+
+/// Returns the player with this secret id, which they may read out to an operator, or else the id itself.
+fn public_id(app: &App, id: PlayerId) -> PlayerId {
+    let secret = id.as_str().parse::<SecretId>().ok();
+    secret.and_then(|it| app.cluster.read(|_, records| it.player(records)).value).unwrap_or(id)
+}
+
+/// Returns the players of whom a search term may be the id or the external id.
+pub(super) fn identified_by(app: &App, term: &str) -> impl Iterator<Item = PlayerId> + use<> {
+    let id = Reference::parse(term).id.map(|id| public_id(app, id));
+    let external_id = term.strip_prefix("external:").unwrap_or(term);
+    id.into_iter().chain(app.cluster.read(|_, it| linked_player(it, external_id)).value)
 }
 
 /// Resolves a reference to an account.
@@ -74,12 +88,7 @@ pub(in crate::operator) async fn player(
     });
     let Reference { id, name } =
         linked.map_or_else(|| Reference::parse(text), |id| Reference { id: Some(id), name: None });
-    // A player may read their secret id out to an operator.
-    let holder = |id: PlayerId| {
-        let secret: SecretId = id.as_str().parse().ok()?;
-        app.cluster.read(|_, records| secret.player(records)).value
-    };
-    let id = id.map(|id| holder(id).unwrap_or(id));
+    let id = id.map(|id| public_id(app, id));
     let mut found = Vec::new();
     if let Some(id) = id {
         let account = app.accounts.player(id).await?;
@@ -130,7 +139,7 @@ fn ambiguous(app: &App, text: &str, found: &[Resolved]) -> OperatorError {
             return format!("{}, which has no account", candidate.id);
         };
         let state = if is_connected(app, account.id) { "online" } else { "offline" };
-        format!("{}, created {}, {state}", label(account), iso_timestamp(account.created))
+        format!("{}, created {}, {state}", mention(account).shown, iso_timestamp(account.created))
     };
     let listed: Vec<String> = found.iter().take(CANDIDATES_SHOWN).map(describe).collect();
     let more = if found.len() > CANDIDATES_SHOWN { "; and more" } else { "" };

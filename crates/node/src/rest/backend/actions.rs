@@ -32,7 +32,7 @@ fn battle_over() -> ApiError {
         (status = 409, description = "`BATTLE_OVER`: the battle has a result.", body = ErrorBody<'static>),
         Refused, responses::Unavailable,
     ),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn abort_battle(
     State(app): State<Arc<App>>,
@@ -86,7 +86,7 @@ struct TimeForm {
         ),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn add_time(
     State(app): State<Arc<App>>,

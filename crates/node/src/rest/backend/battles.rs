@@ -292,7 +292,7 @@ fn page(
     get, path = "/api/v1/backend/battles", operation_id = "list_running_battles", tag = "Backend",
     params(PageQuery),
     responses((status = 200, description = "A page.", body = Success<BattlePage>), Refused, responses::Unavailable),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn list(
     State(app): State<Arc<App>>,
@@ -325,7 +325,7 @@ pub(super) async fn list(
     get, path = "/api/v1/backend/battles/{roomId}", operation_id = "get_backend_battle", tag = "Backend",
     params(RoomInPath),
     responses((status = 200, description = "The battle.", body = Success<BackendBattle>), Refused, responses::Unavailable),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn get(
     State(app): State<Arc<App>>,
@@ -371,7 +371,7 @@ pub(crate) async fn find_battle(app: &App, room: RoomId) -> Result<BackendBattle
     get, path = "/api/v1/backend/battles/{roomId}/report", operation_id = "get_backend_report", tag = "Backend",
     params(RoomInPath),
     responses((status = 200, description = "The report.", body = reports::rows::BattleRecord<'static>), Refused, responses::Unavailable),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn report(
     State(app): State<Arc<App>>,

@@ -89,7 +89,7 @@ async fn set_holiday(
         (status = 200, description = "The clocks are paused.", body = Success<Holiday>),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn pause(
     State(app): State<Arc<App>>,
@@ -115,7 +115,7 @@ pub(super) async fn pause(
         (status = 200, description = "The clocks run.", body = Success<Holiday>),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn resume(
     State(app): State<Arc<App>>,
@@ -136,7 +136,7 @@ pub(super) async fn resume(
         (status = 200, description = "The logins have ended.", body = Success<LoginsEnded>),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn log_out(
     State(app): State<Arc<App>>,

@@ -54,7 +54,7 @@ fn parse_cursor(text: &str) -> Option<([u8; 16], u64)> {
         (status = 200, description = "A page.", body = Success<ResultPage>),
         Refused, responses::Unavailable,
     ),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn list(
     State(app): State<Arc<App>>,

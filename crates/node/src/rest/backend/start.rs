@@ -69,7 +69,7 @@ fn hash(text: &str) -> Digest {
         ),
         Refused, responses::BodyRejected, responses::KeyReused, responses::Unavailable,
     ),
-    security(("bearer" = [])),
+    security(("BACKEND_SECRET" = [])),
 )]
 pub(super) async fn start(
     State(app): State<Arc<App>>,

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 use memchr::memmem::Finder;
 use serverv2_machine::{PlayerId, PlayerStats};
 
-use super::NameChange;
+use super::{NameChange, Page};
 
 /// Terminates each name. This byte never occurs in UTF-8.
 const SEPARATOR: u8 = 0xff;
@@ -90,11 +90,13 @@ impl NameIndex {
         recent: &BTreeMap<PlayerId, NameChange>,
         term: &str,
         limit: usize,
-    ) -> Vec<PlayerId> {
+    ) -> Page<PlayerId> {
+        let mut total = 0;
         let finder = Finder::new(term.as_bytes());
         // A max-heap, so the worst of the retained results is on top.
         let mut best: BinaryHeap<Candidate<'_>> = BinaryHeap::with_capacity(limit + 1);
         let mut consider = |candidate| {
+            total += 1;
             best.push(candidate);
             if best.len() > limit {
                 best.pop();
@@ -121,7 +123,10 @@ impl NameIndex {
             let rank = change.rank.unwrap_or_else(|| before().unwrap_or_default());
             consider((Reverse(rank), name.as_bytes(), *player));
         }
-        best.into_sorted_vec().into_iter().map(|(_, _, player)| player).collect()
+        Page {
+            rows: best.into_sorted_vec().into_iter().map(|(_, _, player)| player).collect(),
+            total,
+        }
     }
 
     /// Returns all players whose whole name is `name`.
@@ -181,11 +186,11 @@ mod tests {
         index.set_rank(player("a"), wins(0));
         index.set_rank(player("c"), wins(7));
         let no_changes = BTreeMap::new();
-        assert_eq!(names(&index.search(&no_changes, "fox", 9)), ["c", "a", "b"]);
-        assert_eq!(names(&index.search(&no_changes, "fox", 2)), ["c", "a"]);
-        assert_eq!(names(&index.search(&no_changes, "o", 9)), ["c", "a", "b", "d"]);
+        assert_eq!(names(&index.search(&no_changes, "fox", 9).rows), ["c", "a", "b"]);
+        assert_eq!(names(&index.search(&no_changes, "fox", 2).rows), ["c", "a"]);
+        assert_eq!(names(&index.search(&no_changes, "o", 9).rows), ["c", "a", "b", "d"]);
         assert_eq!(
-            names(&index.search(&no_changes, "xf", 9)),
+            names(&index.search(&no_changes, "xf", 9).rows),
             [""; 0],
             "no match across two names"
         );
@@ -206,13 +211,13 @@ mod tests {
             (player("z"), change(Some("last fox"), None)),
         ]);
         let found = index.search(&recent, "fox", 9);
-        assert_eq!(names(&found), ["f", "d", "z", "a"]);
+        assert_eq!((names(&found.rows), found.total), (vec!["f", "d", "z", "a"], 4));
         for (name, ids) in [("fox", &[][..]), ("dog", &["b"][..]), ("fox too", &["d"][..])] {
             assert_eq!(names(&index.named(&recent, name)), ids, "{name}");
         }
         let merged = index.merged_with(&recent);
         assert_eq!(merged.search(&BTreeMap::new(), "fox", 9), found);
-        assert_eq!(names(&merged.search(&BTreeMap::new(), "dog", 9)), ["b"]);
+        assert_eq!(names(&merged.search(&BTreeMap::new(), "dog", 9).rows), ["b"]);
         assert_eq!(merged.ranks[1], wins(3), "a renamed player keeps their rank");
     }
 }

@@ -262,12 +262,12 @@ pub(super) async fn search(
     pool: &Arc<PgPool>,
     term: &str,
     limit: usize,
-) -> Result<Vec<FoundPlayer>, QueryError> {
+) -> Result<Page<FoundPlayer>, QueryError> {
     if contains_nul(term) {
-        return Ok(Vec::new());
+        return Ok(Page { rows: Vec::new(), total: 0 });
     }
     let sql = "select p.id, p.name, coalesce(s.wins, 0)::bigint, coalesce(s.losses, 0)::bigint, \
-               coalesce(s.draws, 0)::bigint, 0::bigint \
+               coalesce(s.draws, 0)::bigint, 0::bigint, count(*) over () \
                from players p left join player_stats s on s.player_id = p.id \
                where position(lower($1) in lower(p.name)) > 0 and p.id <> all ($3) \
                order by s.wins desc nulls last, p.name, p.id limit $2";
@@ -281,5 +281,9 @@ pub(super) async fn search(
             stats: stats_from_row(row, 2)?,
         })
     };
-    rows.iter().map(found).collect()
+    let total = rows.first().map_or(Ok(0), |row| row.try_get(6))?;
+    Ok(Page {
+        rows: rows.iter().map(found).collect::<Result<_, QueryError>>()?,
+        total: count(total),
+    })
 }
