@@ -4,6 +4,8 @@ export const title = 'Bullseye';
 export const about = 'For one to five players. Each round, play the card that is closest to the target. Whoever misses by the least in total wins.';
 export const cover = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 700 220"><path d="M0 0h700v220H0z" fill="#1f4d43"/>
   ${[96, 72, 48, 24].map((r, ring) => `<circle cx="350" cy="110" r="${r}" fill="${ring % 2 ? '#d9483b' : '#fbf3e2'}"/>`).join('')}</svg>`;
+// On a phone held sideways, the hand would be below the window.
+export const fit = true;
 
 export default function draw({ view, seat, names, choices, choose, pending, messages, end, h }) {
   const own = view.players[seat];

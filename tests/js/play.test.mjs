@@ -117,14 +117,25 @@ test('the server knows all creatures of the page, and each name is there in Chin
   assert.deepEqual(bare.filter(id => !CHINESE.has(id)), [])
 })
 
-test('two people fight until one has won', async () => {
+test('two people fight until one has won, and "Stay" leaves the focus on no button that gives up', async () => {
   const people = [await person(), await person()]
   const [ann, eve] = [await people[0].open(server.url, 'Ann'), await people[1].open(server.url, '<i>Eve</i> & co')]
   await match(ann, eve)
   assert.equal(await ann.textContent('.theirs .owner'), '<i>Eve</i> & co', 'a name is a text')
   await ann.locator(FREE).first().waitFor()
   await assertAccessible(ann, 'the arena')
-  const results = await Promise.all([fight(ann), fight(eve)])
+  let stays = 0
+  const stay = page => async () => {
+    const button = page.locator(FREE, { hasText: 'Stay' })
+    if (!(await button.isVisible())) return
+    await button.press('Enter')
+    await button.waitFor({ state: 'detached' })
+    await page.locator(FREE).first().waitFor()
+    assert.ok(await page.evaluate(() => document.activeElement.matches('.skill, .mate')))
+    stays += 1
+  }
+  const results = await Promise.all([fight(ann, stay(ann)), fight(eve, stay(eve))])
+  assert.ok(stays > 0)
   assert.deepEqual(results.sort(), ['You have lost', 'You have won!'])
   for (const { check, close } of people) {
     check(server.url)
@@ -221,7 +232,7 @@ test('a page that is loaded anew while it looks for an opponent goes on looking'
   await giveUp(bob)
   assert.equal(await result(bob), 'You have lost')
   await ann.goto(`${server.url}/play/`)
-  await ann.getByText('Your last battle: You have won!').waitFor()
+  assert.deepEqual([await result(ann), await ann.textContent('#reason')], ['You have won!', 'Bob gave up.'])
   check(server.url)
   await close()
 })
@@ -234,7 +245,7 @@ test('a player whose opponent is never ready can leave without losing', async ()
     await idle.join()
     await page.click('#find')
     await giveUp(page)
-    assert.deepEqual([await result(page), await page.textContent('#reason')], ['No winner', 'The battle was called off.'])
+    assert.deepEqual([await result(page), await page.textContent('#reason')], ['No winner', 'You gave up. The battle was called off.'])
     check(server.url)
   } finally {
     idle.close()

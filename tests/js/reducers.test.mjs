@@ -127,7 +127,7 @@ test('the page shows a screen that fits its state after any events', () => {
         { type: 'chosen', game: dice.pick([undefined, 'b']) },
         { type: 'busy', isBusy: dice.chance(0.5) },
         { type: 'awaitingRoom', room: dice.pick([undefined, { code: 'CODE' }]) },
-        { type: 'dismissed', closed: { result: state.status.result } },
+        { type: 'dismissed', closed: page.resultIn(state) },
         { type: 'failed', code: dice.pick(['ROOM_NOT_FOUND', 'toString']), message: 'a text' },
         { type: 'declined' },
       ])

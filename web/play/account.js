@@ -6,12 +6,47 @@ import { BattleError, bindEmail, logInByEmail, sendEmailCode } from '../web/clie
 import { h, show } from '../web/dom.js'
 import { at } from './dom.js'
 import { SERVER } from './server.js'
+import { profile, tab } from './storage.js'
 import { language, words } from './words.js'
 
-/** The address to which a code was sent, and the guest who binds it. @type {{ email: string, playerId?: string } | undefined} */
-let sent
+/** @typedef {{ email: string, playerId?: string }} Sent The address to which a code was sent, and the guest who binds it. */
+
+/** How long the server accepts a code. */
+const CODE_MS = 10 * 60_000
+
 let problem = ''
 let isBusy = false
+/** Whether the form has been opened for a login that was begun before the page was loaded. */
+let isRestored = false
+
+/** Returns the last request for a code, while that is valid. A phone may drop the tab while its mail app is open. @returns {(Sent & { isHidden?: boolean }) | undefined} */
+function lastSent() {
+  const sent = JSON.parse(profile.get('code') ?? 'null')
+  return sent?.until > Date.now() ? sent : undefined
+}
+
+/** @param {object | undefined} sent */
+const keepSent = sent => profile.set('code', sent ? JSON.stringify(sent) : '')
+
+/** @param {unknown} error */
+function problemOf(error) {
+  if (!(error instanceof BattleError) || !error.details) return words().failed(String(error))
+  return error.code === 'UNREACHABLE' ? words().noServer : error.details
+}
+
+/** Chinese and Japanese keyboards type full-width letters and digits, and a pasted text may have spaces or invisible marks. @param {string} text */
+const plainOf = text =>
+  text
+    .normalize('NFKC')
+    .replaceAll('。', '.')
+    .replace(/[\s\p{Cf}]/gu, '')
+
+/** Corrects how the field of a form was typed, and returns its value if that is valid. @param {HTMLFormElement} form */
+function entryOf(form) {
+  const field = /** @type {HTMLInputElement} */ (form.elements[0])
+  field.value = field.type === 'email' ? plainOf(field.value) : plainOf(field.value).replace(/\D/g, '')
+  return form.reportValidity() ? field.value : undefined
+}
 
 /**
  * @param {Guest} guest
@@ -29,35 +64,56 @@ export function drawAccount(guest, { canBind, become, switchTo, changed }) {
     isBusy = true
     problem = ''
     changed()
-    await step().catch(error => (problem = error instanceof BattleError && error.details ? error.details : say.failed(String(error))))
+    await step().catch(error => (problem = problemOf(error)))
     isBusy = false
     changed()
   }
   /** @param {string} address @param {string} [playerId] */
   const sendCode = (address, playerId) =>
     run(async () => {
-      await sendEmailCode(SERVER, { email: address, playerId, token: playerId && token }, options)
-      sent = { email: address, playerId }
+      const last = lastSent()
+      const isRepeated = last?.email.toLowerCase() === address.toLowerCase() && last.playerId === playerId
+      try {
+        await sendEmailCode(SERVER, { email: address, playerId, token: playerId && token }, options)
+        keepSent({ email: address, playerId, until: Date.now() + CODE_MS })
+        tab.set('code', '')
+      } catch (error) {
+        // It is too soon for another code, and the last one is still valid.
+        if (!isRepeated || !(error instanceof BattleError) || error.code !== 'HTTP 429') throw error
+        keepSent({ ...last, isHidden: false })
+      }
     })
-  /** @param {string} code @param {NonNullable<typeof sent>} to */
+  /** @param {string} code @param {Sent} to */
   const confirm = (code, { email, playerId }) =>
     run(async () => {
       const account = await (playerId
         ? bindEmail(SERVER, { email, code, playerId, token }, options)
         : logInByEmail(SERVER, { email, code }, options))
-      sent = undefined
+      keepSent(undefined)
+      for (const key of ['email', 'code']) tab.set(key, '')
       await become({ ...account, email })
     })
   /** @param {string} key @param {(value: string) => unknown} submit @param {import('../web/dom.js').Child[]} parts */
   const form = (key, submit, ...parts) => {
     const onsubmit = (/** @type {any} */ event) => {
       event.preventDefault()
-      submit(event.target.elements[0].value.trim())
+      const value = entryOf(event.target)
+      if (value) submit(value)
     }
-    return h('form', { key, class: 'form', 'aria-busy': String(isBusy), onsubmit }, parts)
+    return h('form', { key, class: 'form', novalidate: true, 'aria-busy': String(isBusy), onsubmit }, parts)
   }
-  const field = (/** @type {string} */ title, /** @type {import('../web/dom.js').Attributes} */ attributes) =>
-    h('label', { class: 'field' }, h('span', null, title), h('input', { required: true, ...attributes }))
+  /** What is typed survives a reload. @param {string} key @param {string} title @param {import('../web/dom.js').Attributes} attributes */
+  const field = (key, title, attributes) => {
+    const oninput = (/** @type {any} */ { target }) => tab.set(key, target.value)
+    return h(
+      'label',
+      { class: 'field' },
+      h('span', null, title),
+      h('input', { required: true, value: tab.get(key), oninput, ...attributes }),
+    )
+  }
+  const sent = lastSent()
+  const to = sent && !sent.isHidden && [undefined, guest.stored?.playerId].includes(sent.playerId) ? sent : undefined
 
   function parts() {
     if (email || isExternal)
@@ -65,17 +121,24 @@ export function drawAccount(guest, { canBind, become, switchTo, changed }) {
         h('p', null, email ? say.bound(email) : say.loggedIn(name)),
         h('button', { type: 'button', onclick: () => run(() => become(undefined)) }, say.logOut),
       ]
-    const to = sent
     if (to) {
-      const code = field(say.code, { inputmode: 'numeric', autocomplete: 'one-time-code', pattern: '\\s*[0-9]{6}\\s*' })
-      const back = h('button', { type: 'button', onclick: () => run(async () => (sent = undefined)) }, say.withdraw)
+      const code = field('code', say.code, {
+        inputmode: 'numeric',
+        autocomplete: 'one-time-code',
+        pattern: '[0-9]{6}',
+        title: say.codeFormat,
+      })
+      const back = h('button', { type: 'button', onclick: () => run(async () => keepSent({ ...to, isHidden: true })) }, say.withdraw)
       return [
         h('p', null, say.codeSent(to.email)),
         form('code', value => confirm(value, to), code, h('button', { class: 'first' }, say.confirm), back),
       ]
     }
-    const address = field(say.email, { type: 'email', autocomplete: 'email', maxlength: 254 })
-    const recover = (/** @type {any} */ { target: { form } }) => form.reportValidity() && sendCode(form.elements[0].value.trim())
+    const address = field('email', say.email, { type: 'email', autocomplete: 'email', maxlength: 254 })
+    const recover = (/** @type {any} */ { currentTarget }) => {
+      const value = entryOf(currentTarget.form)
+      if (value) sendCode(value)
+    }
     const buttons = [
       h('button', { class: 'first' }, canBind ? say.bind : say.recover),
       canBind && h('button', { type: 'button', onclick: recover }, say.recover),
@@ -85,6 +148,8 @@ export function drawAccount(guest, { canBind, become, switchTo, changed }) {
       form('email', value => sendCode(value, canBind ? guest.stored?.playerId : undefined), address, buttons),
     ]
   }
+  if (!isRestored && !email && !isExternal && (to || tab.get('email'))) at('account').setAttribute('open', '')
+  isRestored = true
   const earlier = guest.earlier.map(player =>
     h('button', { key: player.playerId, type: 'button', onclick: () => run(() => switchTo(player)) }, say.continueAs(player.name)),
   )

@@ -9,21 +9,24 @@
 
 import { BattleError, logIn } from '../web/client/client.js'
 import { INITIAL_STATUS } from '../web/client/status.js'
-import { ignore, pause } from '../web/client/util.js'
+import { ignore, isUsableName, pause } from '../web/client/util.js'
 import { takeLogin } from './address.js'
 import { at } from './dom.js'
+import { ending, withEnded } from './ended.js'
 import { fetchGame, loadLook, look } from './game.js'
 import { Guest, refusalOf } from './guest.js'
 import { loadRatings } from './lobby.js'
 import { useSpecies } from './pack.js'
 import { acceptedRematch, hasOffered } from './rematch.js'
+import { noteRemoved } from './members.js'
 import { advance, isPractice, playerIn, wantBattle, wantsBattle } from './room.js'
 import { ask, nodes, SERVER } from './server.js'
 import { stage } from './stage.js'
-import { linkOf, losesRoom, screenOf, targetOf } from './state.js'
+import { linkOf, losesRoom, resultIn, screenOf, targetOf } from './state.js'
 import { profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
-import { language } from './words.js'
+import { withDistinctNames } from './versus.js'
+import { language, words } from './words.js'
 
 /** @typedef {(client: BattleClient<any>, game: Game) => Promise<void>} Action */
 
@@ -36,14 +39,24 @@ const [REFUSAL_RETRY_MS, REFUSAL_RETRIES] = [5_000, 60]
 
 export const nameField = /** @type {HTMLInputElement} */ (at('name'))
 
+/** Returns the name in the field, unless others could not use it. */
+export const typedName = () => (isUsableName(nameField.value) ? nameField.value.trim() : '')
+
 /** Each status waits until the game of its battle is loaded. */
 let staging = Promise.resolve()
 
 /** The offers that the page has last declined for a player who is in a live battle. @type {Status<any>['rematchOffers']} */
 let declined = []
 
+/** @param {BattleClient<any>} client @param {Status<any>} status */
+const enqueue = (client, status) => (staging = staging.then(() => showStatus(client, status)).catch(console.error))
+
+/** Shows the client's status again, with what has since become known about its battle. */
+export const showAgain = () => guest.client && enqueue(guest.client, guest.client.status)
+ending.changed = showAgain
+
 export const guest = new Guest(client => {
-  client.subscribe(status => (staging = staging.then(() => showStatus(client, status)).catch(console.error)))
+  client.subscribe(status => enqueue(client, status))
   client.on('updateState', counts => dispatch({ type: 'counts', counts }))
   // The server keeps trying to start a room's battle, so the player stays.
   client.on('matchmakingError', ({ code, details }) => (client.room ? refused : fail)(new BattleError('joinMatchmaking', code, details)))
@@ -62,8 +75,10 @@ export const codeOf = error => (error instanceof BattleError ? error.code : '')
 /** @param {unknown} error */
 const messageOf = error => (error instanceof BattleError && error.details) || (error instanceof Error ? error.message : String(error))
 
-/** Shows a status, and takes the steps that need no press of a button. @param {BattleClient<any>} client @param {Status<any>} status */
-async function showStatus(client, status) {
+/** Shows a status, and takes the steps that need no press of a button. @param {BattleClient<any>} client @param {Status<any>} latest */
+async function showStatus(client, latest) {
+  const completed = await withEnded(client, latest)
+  const status = { ...completed, players: withDistinctNames(completed.players) }
   await stage(client, status, activeGame)
   if (client !== guest.client) return
   const before = page.state
@@ -121,7 +136,7 @@ export function fail(error) {
   dispatch({ type: 'failed', code, message })
   // The room's screen shows the reason, and offers other teams.
   if (code === 'TEAM_VALIDATION_FAILED' && guest.client?.room?.config.autoStart && !isPractice(guest.client.room))
-    return dispatch({ type: 'dismissed', closed: { result: page.state.status.result } })
+    return dispatch({ type: 'dismissed', closed: resultIn(page.state) })
   // A table outlasts a failed request, such as one with options that a new pack refuses.
   if (guest.client?.room?.config.autoStart && (code === 'INVALID_CONFIG' || guest.client.room.lastBattleResult)) return
   // Otherwise the other player would wait in the room for ever.
@@ -258,7 +273,7 @@ export async function request(action, failed = fail, { staysOpen } = {}) {
   if (page.state.isBusy) return
   dispatch({ type: 'busy', isBusy: true })
   const run = async () => {
-    const client = await guest.connectAs(nameField.value)
+    const client = await guest.connectAs(typedName())
     if (!staysOpen) await client.correspondence.close()
     // The player may have left a battle that still runs.
     if (!client.fighting) await action(client, await activeGame())
@@ -272,13 +287,14 @@ export async function request(action, failed = fail, { staysOpen } = {}) {
 
 /** Handles the press of a button that starts something. @param {Action} action */
 export function start(action) {
+  nameField.setCustomValidity(typedName() ? '' : words().needsName)
   if (screenOf(page.state) === 'lobby' && !nameField.reportValidity()) return
   dispatch({ type: 'chosen' })
-  profile.set('name', nameField.value)
+  profile.set('name', typedName())
   request(async (client, game) => {
-    const { result } = client.status
+    const closed = resultIn(page.state)
     await action(client, game)
-    if (result) dispatch({ type: 'dismissed', closed: { result } })
+    dispatch({ type: 'dismissed', closed })
   })
 }
 
@@ -304,7 +320,19 @@ export function declineRematch(roomId) {
 }
 
 /** @param {string} playerId */
-export const kick = playerId => manageRoom(client => client.kick(playerId))
+export const kick = playerId =>
+  manageRoom(async client => {
+    const { room } = client
+    await client.kick(playerId)
+    if (room) noteRemoved(room, playerId, playerIn(room, playerId))
+  })
+
+/** @param {string} playerId */
+export const readmit = playerId =>
+  manageRoom(async client => {
+    await client.readmit(playerId)
+    if (client.room) noteRemoved(client.room, playerId)
+  })
 
 export const changeTeam = () => manageRoom(advance)
 

@@ -4,7 +4,7 @@
 
 import { ignore } from '../web/client/util.js'
 import { at } from './dom.js'
-import { waitingGuestOf } from './games.js'
+import { titleOfNews, waitingGuestOf } from './games.js'
 import { profile } from './storage.js'
 import { words } from './words.js'
 
@@ -79,7 +79,7 @@ function reasonsOf(status, me, asking) {
   const say = words()
   const { battle, result, choices, optional, isSending, prompt, correspondence, isCorrespondence } = status
   const [own, guest] = [battle?.role === 'player' && battle, waitingGuestOf(status, me)]
-  const due = correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== battle?.id) ?? []
+  const others = correspondence?.battles.filter(({ roomId }) => roomId !== battle?.id) ?? []
   return [
     ...(own && choices.length > 0 && !isSending ? [{ key: `move ${prompt}`, text: say.yourTurn, stays: true }] : []),
     ...(own && !result && !isCorrespondence ? [{ key: `${own.id} started`, text: say.hasStarted, stays: false }] : []),
@@ -92,7 +92,8 @@ function reasonsOf(status, me, asking) {
       stays: false,
     })),
     ...(own && result ? [{ key: `${own.id} ended`, text: say.over, stays: false }] : []),
-    ...due.map(({ roomId }) => ({ key: roomId, text: say.yourTurn, stays: true })),
+    ...others.flatMap(({ roomId, news }) => (news ? [{ key: `news ${roomId} ${news}`, text: titleOfNews(news), stays: false }] : [])),
+    ...others.flatMap(({ roomId, isYourTurn }) => (isYourTurn ? [{ key: roomId, text: say.yourTurn, stays: true }] : [])),
   ]
 }
 

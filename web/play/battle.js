@@ -2,11 +2,14 @@
 
 /** @import { BattleClient } from '../web/client/client.js' */
 /** @import { Status } from '../web/client/status.js' */
+/** @import { Attributes, Child } from '../web/dom.js' */
 /** @import { BattleMessage, BattleView, PetView, PlayerSelection, PlayerView, SkillView } from '../web/client/protocol.js' */
 
 import { INITIAL_STATUS } from '../web/client/status.js'
+import { h, show } from '../web/dom.js'
+import { confirmedButton } from './confirm.js'
 import { creature, HUES } from './creature.js'
-import { at, make, move } from './dom.js'
+import { at, move } from './dom.js'
 import { showEnd } from './end.js'
 import { sentence } from './story.js'
 import { absenceOf, newsOf } from './versus.js'
@@ -61,8 +64,8 @@ export function hurry(on) {
 
 /** Writes everything anew, in the language that was chosen. */
 export function rewrite() {
-  if (state) show(state)
-  for (const line of /** @type {Iterable<HTMLElement & { say: () => string }>} */ (at('log').children)) line.textContent = line.say()
+  if (state) showSides(state)
+  for (const line of /** @type {Iterable<HTMLElement & { say: () => string }>} */ (at('log').children)) show(line, line.say())
   offer()
 }
 
@@ -83,7 +86,7 @@ async function play() {
     const [next] = queue.splice(0, 1)
     const { message } = next
     const back = !message && next.state.status === 'On'
-    show(next.state)
+    showSides(next.state)
     if (back && !isWatching()) log(() => words().resumed)
     if (message) {
       tell(message, next.state)
@@ -107,12 +110,13 @@ function tell(message, state) {
   if (!say()) return
   news = () => say() ?? ''
   log(news, message.type === 'PET_DEFEATED' ? 'loss' : '')
-  at('said').textContent = news()
+  show(at('said'), news())
 }
 
 /** @param {() => string} say */
 function log(say, look = '') {
-  const line = Object.assign(make('p', { className: look }, say()), { say })
+  const line = Object.assign(h('p', { class: look }), { say })
+  show(line, say())
   const list = at('log')
   list.append(line)
   list.scrollTop = list.scrollHeight
@@ -126,7 +130,7 @@ const rival = () => state?.players?.find(player => player !== own())
 const active = player => /** @type {PetView} */ (player.team.find(({ id }) => id === player.activePet))
 
 /** @param {BattleView} next */
-function show(next) {
+function showSides(next) {
   state = next
   const [mine, theirs] = [own(), rival()]
   if (!mine || !theirs) return
@@ -137,12 +141,12 @@ function show(next) {
 /** @param {string} place @param {PlayerView} player @param {string} owner */
 function showSide(place, player, owner) {
   const side = /** @type {HTMLElement} */ (at('arena').querySelector(place))
-  const pet = active(player)
+  const [pet, say] = [active(player), words()]
   if (side.dataset.pet !== pet.id) {
     side.dataset.pet = pet.id
     side.style.setProperty('--hue', String(HUES[pet.element]))
-    const fighter = make('div', { className: 'fighter' }, creature(pet.speciesID, pet.element))
-    side.replaceChildren(make('div', { className: 'plate' }), fighter)
+    const fighter = h('div', { class: 'fighter' }, creature(pet.speciesID, pet.element))
+    side.replaceChildren(h('div', { class: 'plate' }), fighter)
     move(
       fighter,
       [
@@ -152,61 +156,41 @@ function showSide(place, player, owner) {
       400,
     )
   }
-  const say = words()
-  const plate = /** @type {HTMLElement} */ (side.firstElementChild)
-  const [life, energy] = [meter('life', say.life, pet.currentHp, pet.maxHp), meter('energy', say.energy, player.rage, player.maxRage)]
-  // The bars stay the same elements, so that they can glide.
-  const bars = /** @type {HTMLElement[]} */ ([...plate.querySelectorAll('.meter')])
-  const rest = [
-    make('p', { className: 'owner' }, make('span', {}, owner), pips(player)),
-    make('h2', {}, nameOf(pet), make('small', { className: 'soft' }, say.level(pet.level))),
-  ]
-  const marks = make(
-    'p',
-    { className: 'marks' },
-    chip(named(pet.element), 'element'),
-    ...pet.marks.map(mark => {
-      const count = mark.stack > 1 ? ` ×${mark.stack}` : ''
-      const turns = mark.duration > 0 ? ` (${mark.duration})` : ''
-      return chip(`${named(mark.baseId)}${count}${turns}`)
-    }),
+  if (state?.status === 'Ended') side.querySelector('.fighter')?.classList.toggle('fainted', pet.currentHp === 0)
+  const marks = pet.marks.map(({ baseId, stack, duration }) =>
+    h('span', { class: 'chip' }, `${named(baseId)}${stack > 1 ? ` ×${stack}` : ''}${duration > 0 ? ` (${duration})` : ''}`),
   )
-  if (bars.length === 0) return plate.replaceChildren(...rest, life, energy, marks)
-  for (const [at, fresh] of [life, energy].entries()) {
-    const bar = bars[at]
-    for (const { name, value } of fresh.attributes) if (name !== 'style') bar.setAttribute(name, value)
-    bar.style.setProperty('--part', fresh.style.getPropertyValue('--part'))
-  }
-  plate.querySelector('.owner')?.replaceWith(rest[0])
-  plate.querySelector('h2')?.replaceWith(rest[1])
-  plate.querySelector('.marks')?.replaceWith(marks)
+  show(
+    /** @type {HTMLElement} */ (side.firstElementChild),
+    h('p', { class: 'owner' }, h('span', null, owner), pips(player)),
+    h('h2', null, nameOf(pet), h('small', { class: 'soft' }, say.level(pet.level))),
+    meter('life', say.life, pet.currentHp, pet.maxHp),
+    meter('energy', say.energy, player.rage, player.maxRage),
+    h('p', { class: 'marks' }, h('span', { class: 'chip element' }, named(pet.element)), marks),
+  )
 }
-
-/** @param {string} text */
-const chip = (text, look = '') => make('span', { className: `chip ${look}` }, text)
 
 /** @param {string} look @param {string} name @param {number} value @param {number} most */
 function meter(look, name, value, most) {
   const part = most > 0 ? value / most : 0
-  const bar = make('div', {
-    className: `meter ${look}`,
+  return h('div', {
+    class: `meter ${look}`,
+    style: `--part: ${part}`,
     title: name,
     role: 'meter',
     'aria-label': name,
-    'aria-valuemin': '0',
-    'aria-valuemax': `${most}`,
-    'aria-valuenow': `${value}`,
+    'aria-valuemin': 0,
+    'aria-valuemax': most,
+    'aria-valuenow': value,
+    'data-state': look === 'life' && (part > 0.5 ? 'good' : part > 0.2 ? 'warn' : 'bad'),
+    'data-text': `${value} / ${most}`,
   })
-  if (look === 'life') bar.dataset.state = part > 0.5 ? 'good' : part > 0.2 ? 'warn' : 'bad'
-  bar.dataset.text = `${value} / ${most}`
-  bar.style.setProperty('--part', String(part))
-  return bar
 }
 
 /** One dot for each creature of the team. @param {PlayerView} player */
 function pips({ team, teamAlives }) {
-  const dots = team.map(pet => make('i', { className: pet.isUnknown ? 'unknown' : pet.currentHp > 0 ? '' : 'fainted' }))
-  return make('span', { className: 'pips', role: 'img', 'aria-label': `${teamAlives} / ${team.length}` }, ...dots)
+  const dots = team.map(pet => h('i', { class: pet.isUnknown ? 'unknown' : pet.currentHp <= 0 && 'fainted' }))
+  return h('span', { class: 'pips', role: 'img', 'aria-label': `${teamAlives} / ${team.length}` }, dots)
 }
 
 /** @param {BattleMessage} message */
@@ -220,7 +204,7 @@ function animate({ type, data }) {
   } else if (type === 'DAMAGE') {
     const element = fighter(data.target)
     move(element, [{}, { transform: 'translateX(-.5rem) rotate(-3deg)' }, { transform: 'translateX(.5rem) rotate(3deg)' }, {}], 350)
-    const loss = make('b', { className: data.isCrit ? 'loss critical' : 'loss', 'aria-hidden': 'true' }, `−${data.damage}`)
+    const loss = h('b', { class: data.isCrit ? 'loss critical' : 'loss', 'aria-hidden': 'true' }, `−${data.damage}`)
     element?.parentElement?.append(loss)
     move(
       loss,
@@ -242,114 +226,88 @@ function offer() {
   if (playing) return
   const say = words()
   const { choices, result, players } = status
-  if (result) return showEnd(result, client.playerId, state?.players ?? players, say.turns(state?.currentTurn ?? 0))
+  if (result) return showEnd(result, client.playerId, players, state ? say.turns(state.currentTurn) : '')
   if (!mine || !state) return
-  if (isWatching()) return void (at('said').textContent = prompt = say.watching)
+  if (isWatching()) return show(at('said'), (prompt = say.watching))
   const asked = choices.length > 0 && !chosen
   const must = choices.length > 0 && active(mine).currentHp === 0
   prompt = asked ? (must ? say.next : state.currentPhase === 'SWITCH_PHASE' ? say.may : say.choose) : say.wait(rival()?.name ?? '')
-  if (state.status !== 'Ended') {
-    at('said').textContent = prompt
-    if (at('prompt').textContent !== prompt) at('prompt').textContent = prompt
-  }
+  if (state.status !== 'Ended') show(at('prompt'), prompt)
+  tick()
   at('log').scrollTop = at('log').scrollHeight
-  const focused = /** @type {HTMLElement | null} */ (document.activeElement)
-  const had = at('choices').contains(focused) || focused === document.body
-  const key = focused?.dataset.key
-  at('choices').replaceChildren(
-    make('div', { className: 'skills', role: 'group', 'aria-label': say.skills }, ...(active(mine).skills ?? []).map(skillButton)),
-    make('div', { className: 'mates', role: 'group', 'aria-label': say.team }, ...mine.team.map(pet => petButton(pet, mine))),
-    make('div', { className: 'others' }, ...otherButtons()),
+  show(
+    at('choices'),
+    h('div', { class: 'skills', role: 'group', 'aria-label': say.skills }, (active(mine).skills ?? []).map(skillButton)),
+    h(
+      'div',
+      { class: 'mates', role: 'group', 'aria-label': say.team },
+      mine.team.map(pet => petButton(pet, mine)),
+    ),
+    h('div', { class: 'others' }, otherButtons()),
   )
-  const buttons = /** @type {HTMLElement[]} */ ([...at('choices').querySelectorAll('button')])
-  const free = buttons.find(button => button.getAttribute('aria-disabled') !== 'true')
-  if (had && state.status === 'On') (buttons.find(button => button.dataset.key === key) ?? free)?.focus({ preventScroll: true })
+  // Only the player moves the focus to "Give up", which has no `aria-disabled`.
+  const next = /** @type {HTMLElement | null} */ (at('choices').querySelector('[aria-disabled=false]'))
+  if (document.activeElement === document.body && state.status === 'On') next?.focus({ preventScroll: true })
 }
 
 /**
  * A button that makes one of the choices; without one it can be focused, but does nothing.
  * @param {PlayerSelection | undefined} choice
- * @param {{ className?: string }} properties
- * @param {Array<Node | string>} parts
+ * @param {Attributes} attributes
+ * @param {Child[]} parts
  */
-function choiceButton(choice, properties, ...parts) {
-  const button = make('button', { type: 'button', 'aria-disabled': String(!choice || Boolean(chosen)), ...properties }, ...parts)
-  button.onclick = () => {
-    if (choice && button.getAttribute('aria-disabled') !== 'true') choose(choice)
-  }
-  return button
+function choiceButton(choice, attributes, ...parts) {
+  const onclick = (/** @type {any} */ { currentTarget }) =>
+    choice && currentTarget.getAttribute('aria-disabled') !== 'true' && choose(choice)
+  return h('button', { type: 'button', 'aria-disabled': String(!choice || Boolean(chosen)), onclick, ...attributes }, parts)
 }
 
 /** @param {SkillView} skill @param {number} at */
 function skillButton(skill, at) {
   const say = words()
-  const choice = status.choices.find(choice => choice.type === 'use-skill' && choice.skill === skill.id)
-  const hits = skill.multihit === 1 ? '' : say.hits([skill.multihit].flat().join('–'))
   const facts = [
     skill.power > 0 ? say.power(skill.power) : say.noDamage,
-    hits,
+    skill.multihit !== 1 && say.hits([skill.multihit].flat().join('–')),
     skill.sureHit ? say.sure : `${skill.accuracy} %`,
-    skill.priority > 0 ? say.first : '',
+    skill.priority > 0 && say.first,
   ]
-  const button = choiceButton(
-    choice,
-    { className: 'skill' },
-    make('kbd', { 'aria-hidden': 'true' }, String(at + 1)),
-    make('b', {}, named(skill.baseId)),
-    make('span', { className: 'cost', title: say.cost(skill.rage), 'aria-label': say.cost(skill.rage) }, String(skill.rage)),
+  const isChosen = chosen?.type === 'use-skill' && chosen.skill === skill.id
+  return choiceButton(
+    status.choices.find(choice => choice.type === 'use-skill' && choice.skill === skill.id),
+    { key: at + 1, class: 'skill', style: `--hue: ${HUES[skill.element]}`, 'aria-pressed': isChosen },
+    h('kbd', { 'aria-hidden': true }, at + 1),
+    h('b', null, named(skill.baseId)),
+    h('span', { class: 'cost', title: say.cost(skill.rage), 'aria-label': say.cost(skill.rage) }, skill.rage),
     // Each of them stays in one line.
-    make(
-      'small',
-      {},
-      facts
-        .filter(Boolean)
-        .map(fact => fact.replaceAll(' ', '\u00a0'))
-        .join(' · '),
-    ),
+    h('small', null, facts.flatMap(fact => (fact ? fact.replaceAll(' ', '\u00a0') : [])).join(' · ')),
   )
-  if (chosen?.type === 'use-skill' && chosen.skill === skill.id) button.setAttribute('aria-pressed', 'true')
-  button.dataset.key = String(at + 1)
-  button.style.setProperty('--hue', String(HUES[skill.element]))
-  return button
 }
 
 /** @param {PetView} pet @param {PlayerView} mine */
 function petButton(pet, mine) {
-  const say = words()
-  const choice = status.choices.find(choice => choice.type === 'switch-pet' && choice.pet === pet.id)
-  const fighting = pet.id === mine.activePet
-  const standing = pet.currentHp === 0 ? say.fainted : fighting ? say.fighting : `${pet.currentHp} / ${pet.maxHp}`
-  const button = choiceButton(
-    choice,
-    { className: pet.currentHp === 0 ? 'mate fainted' : 'mate' },
+  const [say, isFighting] = [words(), pet.id === mine.activePet]
+  return choiceButton(
+    status.choices.find(choice => choice.type === 'switch-pet' && choice.pet === pet.id),
+    {
+      key: pet.id,
+      class: pet.currentHp === 0 ? 'mate fainted' : 'mate',
+      style: `--part: ${pet.currentHp / pet.maxHp}`,
+      'aria-pressed': chosen?.type === 'switch-pet' && chosen.pet === pet.id,
+      'aria-current': isFighting,
+    },
     creature(pet.speciesID, pet.element),
-    make('b', {}, nameOf(pet)),
-    make('small', {}, standing),
-    make('i', { className: 'level', 'aria-hidden': 'true' }),
+    h('b', null, nameOf(pet)),
+    h('small', null, pet.currentHp === 0 ? say.fainted : isFighting ? say.fighting : `${pet.currentHp} / ${pet.maxHp}`),
+    h('i', { class: 'level', 'aria-hidden': true }),
   )
-  if (chosen?.type === 'switch-pet' && chosen.pet === pet.id) button.setAttribute('aria-pressed', 'true')
-  if (fighting) button.setAttribute('aria-current', 'true')
-  button.dataset.key = pet.id
-  button.style.setProperty('--part', String(pet.currentHp / pet.maxHp))
-  return button
 }
 
 function otherButtons() {
-  const say = words()
-  const pass = status.choices.find(({ type }) => type === 'do-nothing')
-  // A redraw keeps the question.
-  const isAsked = document.activeElement?.textContent === say.really
-  const surrender = make('button', { type: 'button', className: 'danger quiet' }, isAsked ? say.really : say.surrender)
-  surrender.dataset.key = 'surrender'
-  surrender.onblur = () => (surrender.textContent = words().surrender)
-  surrender.onclick = () => {
-    if (surrender.textContent !== say.really) surrender.textContent = say.really
-    else client.surrender().catch(() => {})
-  }
-  if (!pass) return [surrender]
-  const button = choiceButton(pass, {}, state?.currentPhase === 'SWITCH_PHASE' ? say.stay : say.pass)
-  button.dataset.key = 'pass'
-  return [button, surrender]
+  const [say, pass] = [words(), status.choices.find(({ type }) => type === 'do-nothing')]
+  return [
+    pass && choiceButton(pass, { key: 'pass' }, state?.currentPhase === 'SWITCH_PHASE' ? say.stay : say.pass),
+    confirmedButton(`give up ${status.battle?.id}`, say.surrender, say.really, () => client.surrender().catch(() => {})),
+  ]
 }
 
 /** @param {PlayerSelection} choice */
@@ -361,7 +319,7 @@ function choose(choice) {
 
 /** Counts down the time that an absent opponent has left. */
 export function tick() {
-  if (!playing && state && !status.result) at('said').textContent = newsOf(status, status.isSending) ?? prompt
+  if (!playing && state && !status.result) show(at('said'), newsOf(status, status.isSending) ?? prompt)
 }
 
 /** 1 to 5 use skills, arrows go from button to button. */

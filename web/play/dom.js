@@ -1,5 +1,3 @@
-/** @typedef {Record<`aria-${string}`, string>} Aria */
-
 /** The element with this id. @param {string} id */
 export const at = id => /** @type {HTMLElement} */ (document.getElementById(id))
 
@@ -8,31 +6,15 @@ export function reveal(isShown) {
   for (const [id, shown] of Object.entries(isShown)) at(id).hidden = !shown
 }
 
-/**
- * An element with these properties, and ARIA attributes. Texts stay texts, whatever is in them.
- * @template {keyof HTMLElementTagNameMap} Tag
- * @param {Tag} tag
- * @param {Partial<HTMLElementTagNameMap[Tag]> & Aria} properties
- * @param {Array<Node | string>} parts
- */
-export function make(tag, properties, ...parts) {
-  const element = document.createElement(tag)
-  for (const [name, value] of Object.entries(properties)) {
-    if (/^(aria-|role$)/.test(name)) element.setAttribute(name, String(value))
-    else Object.assign(element, { [name]: value })
-  }
-  element.append(...parts)
-  return element
-}
+/** The text that was copied last. */
+export let copied = ''
 
-/** Copies a field's text, and resolves to whether it did. Without HTTPS there is no clipboard, and the text stays selected. @param {HTMLInputElement} field */
+/** Copies a field's text. Without HTTPS there is no clipboard, and the text stays selected. @param {HTMLInputElement} field */
 export async function copy(field) {
   field.select()
-  return (
-    (await navigator.clipboard?.writeText(field.value).then(
-      () => true,
-      () => false,
-    )) ?? false
+  await navigator.clipboard?.writeText(field.value).then(
+    () => (copied = field.value),
+    () => {},
   )
 }
 

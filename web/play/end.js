@@ -1,30 +1,41 @@
 // The end of a battle, in any game.
 
 /** @import { End } from '../web/client/client.js' */
-/** @import { Player, Status } from '../web/client/status.js' */
-/** @import { BattleRow } from './game.js' */
+/** @import { BattleResult } from '../web/client/protocol.js' */
+/** @import { Player } from '../web/client/status.js' */
 
-import { ratingHistory } from '../web/client/client.js'
-import { pause } from '../web/client/util.js'
+import { show } from '../web/dom.js'
+import { titleOf } from '../web/game/plain.js'
 import { at } from './dom.js'
-import { titleOf } from './plain.js'
-import { SERVER } from './server.js'
 import { words } from './words.js'
 
 /** Reasons that say nothing beyond the result. */
 const SILENT = ['finished', 'draw', 'rules', 'done', 'win', 'won', 'all_pet_fainted']
-/** The waits before each request for the rating, which the server writes a moment after the end. */
-const RATING_WAITS_MS = [0, 500, 1_500, 4_000, 10_000]
 /** Reasons for which a battle has no result. */
-const UNFINISHED = ['missed', 'rules_failed', 'expired', 'aborted', 'undecided']
+const UNFINISHED = ['missed', 'rules_failed', 'expired', 'undecided']
+/** The reasons for which a player's departure ends a battle, with the status that it gives their seat. */
+const DEPARTURES = new Map([
+  ['surrender', 'surrendered'],
+  ['total_time_timeout', 'timed_out'],
+  ['timeout', 'timed_out'],
+  ['disconnect', 'left'],
+  ['banned', 'banned'],
+  ['erased', 'erased'],
+])
 /** With longer names together, the winners are counted. The list of players marks them. */
 const NAMES_MAX = 70
 
-/** Returns the battle's result. A player who has left learns from their room how it went on. @param {Status<any>} status @returns {End | undefined} */
-export function finalResult({ result, room, battle }) {
-  const last = room?.lastBattleResult
-  return result?.reason === 'left' && last && last.battleRoomId === battle?.id ? last : result
+/** Returns the end that a result record describes. @param {BattleResult} record @returns {End} */
+export function endOf(record) {
+  const { winnerId, reason, places, sides } = record
+  return { winner: winnerId, reason: reason === 'aborted' ? 'given_up' : reason, places, sides, record }
 }
+
+/** Marks the players without whom a battle of more than two has gone on or ended. @param {Player[]} players @param {BattleResult} record */
+export const withLeavers = (players, { seats }) =>
+  seats && players.length > 2
+    ? players.map((it, seat) => ({ ...it, hasLeft: !['played', 'no_show'].includes(seats[seat]?.status) }))
+    : players
 
 /** Returns the best place on each side, if any players have played together. @param {End} how */
 function placesOfSides({ sides, places = [] }) {
@@ -72,65 +83,70 @@ export function resultOf(how, me, players = []) {
   return winner === me ? say.won : say.beaten
 }
 
-/** Says how a battle ended whose players are not known, and why if it has no result. @param {End} how @param {string} me */
-export const summaryOf = (how, me) => [resultOf(how, me), ...(UNFINISHED.includes(how.reason) ? [reasonOf(how, me, [])] : [])].join(' · ')
-
 /** @param {Player[]} players */
 function namesOf(players) {
   const names = players.map(({ name }) => name).join(', ')
   return names.length > NAMES_MAX ? words().playerRange(players.length, players.length) : names
 }
 
-/** Says why, in a sentence. @param {End} how @param {string} me @param {Player[]} players @param {string} [detail] Replaces a reason of the game's own. */
-export function reasonOf({ winner, reason, places = [] }, me, players, detail) {
-  const say = words()
-  const victors = players.filter(({ id }) => id === winner || places.some(it => it.playerId === id && it.result === 'won'))
-  // With more players, the result does not say whose departure has ended the battle.
-  const loser = players.length === 1 || (winner && players.length === 2) ? players.find(({ id }) => id !== winner) : undefined
-  const tooSlow = loser && (loser.id === me ? say.youWereSlow : say.tooSlow(loser.name))
-  const removed = loser && say.cannotPlayOn(loser.name)
+/** Says what has become of a player who has not played to the end. @param {Player} player @param {string | undefined} status @param {string} me */
+function departureOf({ id, name }, status, me) {
+  const [say, isMe] = [words(), id === me]
+  if (status === 'surrendered') return isMe ? say.youGaveUp : say.gaveUp(name)
+  if (status === 'timed_out') return isMe ? say.youWereSlow : say.tooSlow(name)
+  if (status === 'left') return isMe ? say.youStayedAway : say.stayedAway(name)
+  if (status === 'no_show') return isMe ? say.youDidNotStart : say.didNotStart(name)
+  return status === 'banned' || status === 'erased' ? say.cannotPlayOn(name) : ''
+}
+
+/** Returns the status of each seat. Without a record, only the loser of two is known. @param {End} how @param {Player[]} players */
+function statusesOf({ winner, reason, record }, players) {
+  const recorded = record?.seats?.map(({ status }) => status) ?? []
+  // A player who calls a battle off has not waited for the first move of the others.
+  if (recorded.includes('surrendered')) return recorded.map(status => (status === 'no_show' ? 'played' : status))
+  if (recorded.some(status => status !== 'played')) return recorded
+  const hasLoser = players.length === 1 || (winner && players.length === 2)
+  return players.map(({ id }) => (hasLoser && id !== winner ? DEPARTURES.get(reason) : undefined))
+}
+
+/** Says why the battle has ended. @param {End} how @param {string} me @param {Player[]} players @param {string} [detail] Replaces a reason of the game's own. */
+export function reasonOf(how, me, players, detail) {
+  const [{ winner, reason, places = [] }, say, statuses] = [how, words(), statusesOf(how, players)]
+  const departures = players.map((player, seat) => departureOf(player, statuses[seat], me))
+  const join = (/** @type {(string | undefined)[]} */ ...sentences) => sentences.filter(Boolean).join(' ')
+  if (reason === 'given_up') return join(...departures, say.calledOff)
+  if (DEPARTURES.has(reason) && players.length <= 2 && departures.some(Boolean)) return join(...departures)
   const leavers = players.filter(({ hasLeft }) => hasLeft)
-  const reasons = new Map([
-    ['surrender', loser && (loser.id === me ? say.youGaveUp : say.gaveUp(loser.name))],
-    ['total_time_timeout', tooSlow],
-    ['timeout', tooSlow],
-    ['disconnect', loser && say.stayedAway(loser.name)],
-    ['banned', removed],
-    ['erased', removed],
+  const unfinished = new Map([
     ['missed', say.missed],
     ['left', say.othersPlayOn],
-    ['given_up', say.calledOff],
-    ['aborted', say.calledOff],
     ['expired', say.expired],
     ['undecided', leavers.length > 0 ? say.undecidedWithout(namesOf(leavers)) : say.undecided],
     ['rules_failed', say.rulesFailed],
-  ])
+  ]).get(reason)
+  const victors = players.filter(({ id }) => id === winner || places.some(it => it.playerId === id && it.result === 'won'))
   const own = detail ?? (SILENT.includes(reason) ? '' : /^[a-z]\w+$/.test(reason) ? titleOf(reason).toLowerCase() : reason)
   const noWinner = places.some(({ result }) => result === 'lost') ? say.nobodyWins : say.isDrawn
   const outcome = victors.length > 0 ? (victors.length > 1 ? say.shareWin : say.wins)(namesOf(victors)) : noWinner
-  return reasons.get(reason) ?? say.sentence(outcome, reasons.has(reason) && players.length !== 2 ? say.tooFewLeft : own)
+  const cause = DEPARTURES.has(reason) && players.length !== 2 ? say.tooFewLeft : own
+  return unfinished ?? join(departures[players.findIndex(({ id }) => id === me)], say.sentence(outcome, cause))
 }
 
-/** Resolves to a player's rating before and after a battle, if it has changed them. @param {BattleRow} battle @param {{ playerId: string, token?: string }} player */
-export async function fetchRatingChange({ isRated, ruleSetId, reportId }, { playerId, token }) {
-  if (!isRated || !ruleSetId) return undefined
-  for (const wait of RATING_WAITS_MS) {
-    await pause(wait)
-    const history = await ratingHistory(SERVER, playerId, ruleSetId, { limit: 100, token }).catch(() => [])
-    const row = history.find(({ battle_id }) => battle_id === reportId)
-    if (row) return { rating: row.elo_after, change: row.elo_after - row.elo_before }
-  }
-  return undefined
+/** @param {End} how @param {string} me */
+function ratingOf({ record }, me) {
+  const { before = 0, after } = record?.seats?.find(({ playerId }) => playerId === me)?.rating ?? {}
+  return after !== undefined && words().newRating(after, after < before ? `−${before - after}` : `+${after - before}`)
 }
 
 /** @param {End} how @param {string} me @param {Player[]} players @param {string} [detail] As for `reasonOf`. */
 export function showEnd(how, me, players, detail) {
   const { winner, places } = how
   const hasWon = winner === me || places?.some(it => it.playerId === me && it.result === 'won')
-  at('result').textContent = resultOf(how, me, players)
-  at('reason').textContent = reasonOf(how, me, players, detail)
+  show(at('result'), resultOf(how, me, players))
+  show(at('reason'), reasonOf(how, me, players, detail))
+  show(at('rating'), ratingOf(how, me))
+  show(at('choices'))
   at('news').hidden = true
-  at('choices').replaceChildren()
   at('battle').dataset.result = hasWon ? 'won' : winner ? 'lost' : 'over'
   if (at('end').hidden) {
     at('end').hidden = false

@@ -6,9 +6,11 @@
 
 import { isBot } from '../web/client/util.js'
 import { h, show } from '../web/dom.js'
+import { titleOf } from '../web/game/plain.js'
 import { linkTo } from './address.js'
-import { at, copy } from './dom.js'
-import { resultOf } from './end.js'
+import { confirmedButton } from './confirm.js'
+import { at, copied, copy } from './dom.js'
+import { endOf, resultOf } from './end.js'
 import { modeOf } from './game.js'
 import { duration } from './versus.js'
 import { words } from './words.js'
@@ -16,8 +18,9 @@ import { words } from './words.js'
 /** Further ended battles are folded. */
 const ENDED_SHOWN = 3
 
-/** The link that was copied last. */
-let copied = ''
+/** `draw offer` reads `Draw offer`. @param {string} name */
+export const titleOfNews = name =>
+  name === 'draw offer' ? words().drawOffer : titleOf(name).replace(/^[a-z]/, letter => letter.toUpperCase())
 
 /**
  * @param {Status<any>} status
@@ -32,8 +35,8 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
   if (list.battles.length + list.tickets.length + rematchOffers.length === 0) return show(at('games'))
   const say = words()
   const nameOf = (/** @type {string} */ id) => game?.ruleSets.filter(ruleSet => ruleSet.id === id).map(modeOf)[0] ?? id
-  const line = (/** @type {string} */ title, /** @type {string} */ ruleSetId) =>
-    h('span', null, h('b', null, title), h('small', { class: 'soft' }, nameOf(ruleSetId)))
+  const line = (/** @type {string} */ title, /** @type {string} */ ruleSetId, isRematch = false) =>
+    h('span', null, h('b', null, title), h('small', { class: 'soft' }, nameOf(ruleSetId), isRematch && ` · ${say.isUnrated}`))
 
   /** @param {CorrespondenceBattle} battle */
   const rivalsOf = ({ players, opponentName }) =>
@@ -46,15 +49,9 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
 
   /** @param {CorrespondenceBattle} battle */
   const battleRow = battle => {
-    const { roomId, ruleSetId, isYourTurn, deadline, msLeft, result, players } = battle
+    const { roomId, ruleSetId, isYourTurn, deadline, msLeft, result, players, news } = battle
     const hasLeft = players?.some(it => it.id === me && it.hasLeft)
-    const state = result
-      ? resultOf({ ...result, winner: result.winnerId }, me)
-      : hasLeft
-        ? say.youLeft
-        : isYourTurn
-          ? say.yourTurn
-          : say.theirTurn
+    const state = result ? resultOf(endOf(result), me) : hasLeft ? say.youLeft : isYourTurn ? say.yourTurn : say.theirTurn
     const seconds = Math.max((msLeft ?? 0) - (performance.now() - list.at), 0) / 1_000
     const left =
       isCurrent &&
@@ -66,9 +63,9 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
       )
     const button = h(
       'button',
-      { type: 'button', class: isYourTurn && 'asked', disabled: isLocked, onclick: () => open(roomId) },
+      { type: 'button', class: (isYourTurn || Boolean(news)) && 'asked', disabled: isLocked, onclick: () => open(roomId) },
       line(rivalsOf(battle), ruleSetId),
-      h('span', { class: 'state' }, h('b', null, state), left),
+      h('span', { class: 'state' }, news && h('b', { class: 'news' }, titleOfNews(news)), h('b', null, state), left),
     )
     return h('li', { key: roomId }, button)
   }
@@ -77,10 +74,7 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
   const ticketRow = ({ ticketId, ruleSetId, invitation, rematchOf, missingPlayers, accepted }) => {
     const rival = list.battles.filter(({ roomId }) => roomId === rematchOf).map(rivalsOf)[0]
     const link = invitation && linkTo('invitation', invitation)
-    const onclick = async (/** @type {any} */ { target }) => {
-      if (link && (await copy(target.parentNode.querySelector('input')))) copied = link
-      changed()
-    }
+    const onclick = (/** @type {any} */ { currentTarget }) => copy(currentTarget.parentNode.querySelector('input')).then(changed)
     const share =
       link &&
       h(
@@ -103,8 +97,12 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
                 ? say.offeredRematch
                 : say.looking,
         ruleSetId,
+        Boolean(rematchOf),
       ),
-      h('button', { type: 'button', class: 'quiet danger', onclick: () => cancel(ticketId) }, say.withdraw),
+      // The link that friends have been sent cannot be brought back.
+      link || missingPlayers
+        ? confirmedButton(`cancel ${ticketId}`, say.withdraw, say.reallyWithdraw, () => cancel(ticketId))
+        : h('button', { type: 'button', class: 'quiet danger', onclick: () => cancel(ticketId) }, say.withdraw),
       accepted?.length ? h('small', { class: 'accepted' }, say.accepted(accepted.map(({ name }) => name).join(', '))) : null,
       share,
     )
@@ -115,7 +113,7 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
     h(
       'li',
       { key: `offer ${offer.roomId}`, class: 'ticket' },
-      line(say.wantsRematch(offer.playerName), offer.ruleSetId),
+      line(say.wantsRematch(offer.playerName), offer.ruleSetId, true),
       h('button', { type: 'button', class: 'quiet danger', onclick: () => decline(offer.roomId) }, say.refuse),
       h('button', { type: 'button', class: 'first', disabled: isLocked, onclick: () => accept(offer) }, say.again),
     )
@@ -152,7 +150,7 @@ export const offersElsewhere = ({ rematchOffers, battle }) => rematchOffers.filt
 
 /** Labels the button that leads to the list, with the number of other battles and offers that wait. @param {Status<any>} status */
 export function drawBack(status) {
-  const due = status.correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== status.battle?.id) ?? []
+  const due = status.correspondence?.battles.filter(it => (it.isYourTurn || it.news) && it.roomId !== status.battle?.id) ?? []
   const waiting = due.length + offersElsewhere(status).length
   show(at('back'), words().yourGames, waiting ? h('b', null, waiting) : null)
 }

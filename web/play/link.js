@@ -1,11 +1,12 @@
 // What the page says about the link that it was opened with: who invites to what, or what has become of the game.
 
-/** @import { End } from '../web/client/client.js' */
+/** @import { BattleResult } from '../web/client/protocol.js' */
 /** @import { BattleRow, Game, Player } from './game.js' */
 
 import { h, show } from '../web/dom.js'
 import { at } from './dom.js'
-import { reasonOf, resultOf } from './end.js'
+import { endOf, reasonOf, resultOf, withLeavers } from './end.js'
+import { modeOf } from './game.js'
 import { describeMode } from './lobby.js'
 import { describeOptions } from './terms.js'
 import { words } from './words.js'
@@ -19,12 +20,13 @@ import { words } from './words.js'
  * @property {number} [seats]
  * @property {Player[]} [accepted] Who has accepted an invitation.
  * @property {Record<string, unknown> | null} [options]
- * @property {(BattleRow & { canWatch: boolean, result: End | null }) | null} [battle] In a private room, the last one.
+ * @property {(BattleRow & { canWatch: boolean, result: BattleResult | null }) | null} [battle] In a private room, the last one.
  */
 
 /** Says how a battle has ended, if it has. @param {NonNullable<Link['battle']>} battle @param {string} me */
-export const describeResult = ({ result, players }, me) =>
-  result ? `${resultOf(result, me, players)} · ${reasonOf(result, me, players)}` : ''
+function describeResult({ result, players }, me) {
+  return result ? `${resultOf(endOf(result), me, players)} · ${reasonOf(endOf(result), me, withLeavers(players, result))}` : ''
+}
 
 /** @param {Link | undefined} link */
 export const isFull = link => (link?.seated ?? 0) >= (link?.seats ?? 2)
@@ -39,7 +41,8 @@ export function drawLink(link, isInvited, game, me, watch) {
   const invitation = isFull(link) ? say.noSeat(seats) : host ? say.invites(host.name) : say.invited
   const heading = isInvited ? invitation : battle && (result ? names : say.arePlaying(names))
   const lines = [
-    ruleSet && describeMode(ruleSet),
+    // A battle may have had other clocks than its mode has now: the server's, a backend's, or an earlier version's.
+    ruleSet && (link?.ruleSetId ? describeMode : modeOf)(ruleSet),
     isInvited && ruleSet && describeOptions(ruleSet, options),
     isInvited && battle && !result && say.arePlaying(names),
     result && (isInvited ? say.lastGame(result) : result),

@@ -142,6 +142,8 @@ export function drawLobby(game, me, { isInvited, isInRoom, watch, changed }) {
   at('quick').hidden = game.wire !== 'battle'
   if (hasCreatures) {
     setBrand('ServerV2', 'icon.svg')
+    show(at('title'), say.welcome)
+    show(at('about'), say.about)
     teamOf(game)
     show(
       at('team'),

@@ -7,15 +7,16 @@ import { readAddress } from './address.js'
 import { toggleNotifications, toggleSound, unlockSound } from './attention.js'
 import { hurry } from './battle.js'
 import { at, copy } from './dom.js'
+import { refreshEnded } from './ended.js'
 import { checkLookNode, listeners } from './game.js'
+import { rememberBattle, showLastBattle } from './last.js'
 import { changeCreatures } from './lobby.js'
 import { addBot, isPractice, playInRoom, startEarly } from './room.js'
 import { rewrite, tick } from './stage.js'
 import * as starts from './starts.js'
-import { headerKeyOf, playsByCorrespondence, screenOf } from './state.js'
+import { headerKeyOf, playsByCorrespondence, resultIn, screenOf } from './state.js'
 import { claimPlayer, profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
-import { noteUnseenResult, showUnseenResult } from './unseen.js'
 import { draw } from './view.js'
 import { switchLanguage, words } from './words.js'
 
@@ -36,7 +37,7 @@ at('invite').onclick = () => start(starts.inviteFriend)
 at('again').onclick = starts.playAgain
 at('ready').onclick = () => start(playInRoom)
 at('unready').onclick = () => actions.manageRoom(client => client.clearReady())
-at('to-room').onclick = () => dispatch({ type: 'dismissed', closed: { result: page.state.status.result } })
+at('to-room').onclick = () => dispatch({ type: 'dismissed', closed: resultIn(page.state) })
 at('withdraw').onclick = starts.withdrawRematch
 at('refuse').onclick = starts.refuseRematch
 at('another').onclick = () => start(starts.findAnother)
@@ -61,9 +62,7 @@ at('home').onclick = () => (playsByCorrespondence(page.state.status) ? actions.c
 at('leave').onclick = at('stop').onclick = at('cancel').onclick = () => start(actions.leave)
 at('decline').onclick = () => dispatch({ type: 'declined' })
 at('sit').onclick = at('sit-too').onclick = () => start(starts.takeSeat)
-at('copy').onclick = async () => {
-  if (await copy(/** @type {HTMLInputElement} */ (at('link')))) at('copy').textContent = words().copied
-}
+at('copy').onclick = () => copy(/** @type {HTMLInputElement} */ (at('link'))).then(redraw)
 at('others').onclick = () => {
   changeCreatures()
   redraw()
@@ -89,7 +88,7 @@ page.draw = () => {
   if (screen === 'lobby' && drawn !== screen) actions.refreshRatings()
   drawn = screen
   draw(page.state)
-  noteUnseenResult()
+  rememberBattle(page.state)
 }
 listeners.changed = () => {
   page.draw()
@@ -103,10 +102,15 @@ function setPace() {
 }
 
 actions.nameField.value = profile.get('name') ?? words().guest(Math.floor(Math.random() * 900) + 100)
+actions.nameField.oninput = () => {
+  actions.nameField.setCustomValidity('')
+  profile.set('name', actions.typedName())
+}
 setPace()
 setInterval(tick, 250)
 setInterval(() => guest.client?.battle && page.state.status.connection === 'online' && checkLookNode(), 5_000)
 setInterval(() => {
+  if (screenOf(page.state) === 'battle') refreshEnded()
   const isIdle = screenOf(page.state) !== 'pause' && !guest.client?.battle && !document.hidden
   if (!isIdle || page.state.status.connection === 'lost') return
   actions.refreshGame()
@@ -131,6 +135,6 @@ await actions.followAddress()
 // Nobody is waiting for a rematch against a bot.
 const { client } = guest
 if (client?.room && !client.battle && isPractice(client.room)) await client.leaveRoom().catch(ignore)
-await showUnseenResult()
+await showLastBattle()
 await pause(0)
 dispatch({ type: 'phase', phase: 'ready' })

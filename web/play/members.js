@@ -5,11 +5,27 @@
 import { isBot } from '../web/client/util.js'
 import { h, show } from '../web/dom.js'
 import { linkTo } from './address.js'
-import { at, reveal } from './dom.js'
+import { confirmedButton } from './confirm.js'
+import { at, copied, reveal } from './dom.js'
 import { askingRivalOf, canPlay, canStart, isAway, isPractice, isTable, playerIn, removableIn, sidesOf, wantsBattle } from './room.js'
+import { tab } from './storage.js'
 import { words } from './words.js'
 
-/** @typedef {{ kick: (playerId: string) => void, chooseSeat: (seat: number) => void }} Handlers */
+/** @typedef {{ kick: (playerId: string) => void, readmit: (playerId: string) => void, chooseSeat: (seat: number) => void }} Handlers */
+
+/** How many removed friends the host's page remembers. */
+const REMOVED_MAX = 8
+
+/** The friends whom this tab has removed from a room. @param {PrivateRoom} room @returns {{ playerId: string, playerName: string }[]} */
+const removedFrom = room => JSON.parse(tab.get('removed') ?? '{}')[room.id] ?? []
+
+/** Remembers a removed member; without one, forgets that ID. @param {PrivateRoom} room @param {string} playerId @param {PrivateRoomMember} [member] */
+export function noteRemoved(room, playerId, member) {
+  // The server keeps out only a person who was connected.
+  const added = member && !isAway(member) && !isBot(playerId) ? [{ playerId, playerName: member.playerName }] : []
+  const all = [...added, ...removedFrom(room).filter(it => it.playerId !== playerId)]
+  tab.set('removed', JSON.stringify({ [room.id]: all.slice(0, REMOVED_MAX) }))
+}
 
 /** Says what the next battle waits for. @param {PrivateRoom} room @param {string} me */
 function stateOf(room, me) {
@@ -40,10 +56,15 @@ function describe(room, player, me, { kick }) {
   const mayKick = isWaiting && ((isTable(room) && room.config.hostPlayerId === me) || removableIn(room, me).includes(player))
   const showsReady = isWaiting && (sidesOf(room) || room.lastBattleResult) && canPlay(player)
   const state = isAway(player) ? say.absent : showsReady && say.isReady
+  const label = { 'aria-label': say.kick(playerName) }
+  // A bot can be added again.
+  const remove = isBot(playerId)
+    ? button('×', say.kick(playerName), () => kick(playerId))
+    : confirmedButton(`remove ${playerId}`, '×', say.reallyKick(playerName), () => kick(playerId), label)
   return [
-    h(playerId === me ? 'b' : 'span', null, playerName),
+    h(playerId === me ? 'b' : 'span', { translate: 'no' }, playerName),
     state && h('small', { class: 'soft' }, state),
-    mayKick && playerId !== me && button('×', say.kick(playerName), () => kick(playerId)),
+    mayKick && playerId !== me && remove,
   ]
 }
 
@@ -69,8 +90,11 @@ export function drawRoom(room, me, hasBots, on) {
   const isManaged = isTable(room) && config.hostPlayerId === me && isWaiting
   const hasFreeSeat = players.length < config.maxPlayers
   const seated = [...players].sort((one, other) => (one.seat ?? 0) - (other.seat ?? 0))
+  const isBack = (/** @type {string} */ id) => [...players, ...spectators].some(({ playerId }) => playerId === id)
+  const removed = config.hostPlayerId === me ? removedFrom(room).filter(it => !isBack(it.playerId)) : []
   show(at('room-state'), stateOf(room, me))
   at('link').setAttribute('value', linkTo('room', config.roomCode))
+  show(at('copy'), copied === linkTo('room', config.roomCode) ? say.copied : say.copy)
   show(
     at('sides'),
     sides?.map((seats, side) => {
@@ -82,6 +106,14 @@ export function drawRoom(room, me, hasBots, on) {
     at('members'),
     !sides && seated.map(player => h('li', { key: player.playerId }, describe(room, player, me, on))),
     spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))),
+    removed.map(({ playerId, playerName }) =>
+      h(
+        'li',
+        { key: `removed ${playerId}`, class: 'soft' },
+        say.wasRemoved(playerName),
+        button(say.readmit, say.readmitOf(playerName), () => on.readmit(playerId)),
+      ),
+    ),
   )
   show(at('begin'), say.startWith(players.length))
   show(at('ready'), sides ? say.ready : say.again)

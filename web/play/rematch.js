@@ -4,6 +4,7 @@
 /** @import { Status } from '../web/client/status.js' */
 /** @import { State } from './state.js' */
 
+import { isBot } from '../web/client/util.js'
 import { show } from '../web/dom.js'
 import { at, reveal } from './dom.js'
 import { askingRivalOf, isPractice, isTable, playerIn } from './room.js'
@@ -22,28 +23,28 @@ export function acceptedRematch(before, { correspondence, players }) {
   return correspondence?.battles.find(({ roomId, opponentId }) => !known.has(roomId) && players.some(({ id }) => id === opponentId))
 }
 
-/** @typedef {{ line?: string | false, buttons: Partial<Record<(typeof BUTTONS)[number], unknown>> }} Next What the player can do after a battle. */
+/** @typedef {{ line?: string | false, parts: Partial<Record<(typeof PARTS)[number], unknown>> }} Next What the player can do after a battle. */
 
-const BUTTONS = /** @type {const} */ (['again', 'sit-too', 'to-room', 'withdraw', 'refuse', 'another'])
+const PARTS = /** @type {const} */ (['again', 'sit-too', 'to-room', 'withdraw', 'refuse', 'another', 'unrated'])
 
 /** Draws the line below the result, and chooses its buttons. @param {State} state @param {string} me */
 export function drawRematch(state, me) {
   const { room, battle, isCorrespondence } = state.status
-  const { line, buttons } =
+  const { line, parts } =
     room && !(isCorrespondence && battle?.role === 'player') ? nextInRoom(room, state.status, me) : nextOutside(state, me)
   show(at('rematch'), line)
-  reveal(Object.fromEntries(BUTTONS.map(id => [id, buttons[id]])))
+  reveal(Object.fromEntries(PARTS.map(id => [id, parts[id]])))
 }
 
 /** @param {PrivateRoom} room @param {Status<any>} status @param {string} me @returns {Next} */
 function nextInRoom(room, { result }, me) {
   const [say, asking, hasFreeSeat] = [words(), askingRivalOf(room, me), room.players.length < room.config.maxPlayers]
-  if (!playerIn(room, me)) return { line: !hasFreeSeat && say.watchNext, buttons: { 'sit-too': hasFreeSeat } }
-  if (result?.reason === 'left' && room.status !== 'waiting') return { line: say.playNext, buttons: {} }
+  if (!playerIn(room, me)) return { line: !hasFreeSeat && say.watchNext, parts: { 'sit-too': hasFreeSeat } }
+  if (result?.reason === 'left' && room.status !== 'waiting') return { line: say.playNext, parts: {} }
   const isAlone = room.players.length === 1 && !isTable(room) && !isPractice(room)
   return {
     line: asking ? say.wantsRematch(asking.playerName) : isAlone && say.rivalLeft,
-    buttons: { again: true, 'to-room': isTable(room), refuse: asking && !isTable(room) },
+    parts: { again: true, 'to-room': isTable(room), refuse: asking && !isTable(room) },
   }
 }
 
@@ -51,19 +52,21 @@ function nextInRoom(room, { result }, me) {
 function nextOutside({ status, notice }, me) {
   const say = words()
   const { battle, players, result, isCorrespondence } = status
-  if (notice?.key === 'removed') return { line: say.removed, buttons: {} }
-  if (battle?.role !== 'player') return { buttons: {} }
+  if (notice?.key === 'removed') return { line: say.removed, parts: {} }
+  if (battle?.role !== 'player') return { parts: {} }
   const [offer, isWaiting] = [offerFor(status), hasOffered(status)]
   const rival = players.length > 2 ? say.everyone : (players.find(({ id }) => id !== me)?.name ?? '')
-  if (isWaiting) return { line: say.wait(rival), buttons: { withdraw: true } }
+  if (isWaiting) return { line: say.wait(rival), parts: { withdraw: true, unrated: true } }
   const refusal = (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch') && say[notice.key]
   const failure = notice?.key === 'gamesFull' ? say.gamesFull : result && notice?.key === 'failed' && say.failed(notice.message)
   // One who has left may be in another battle by now.
   const isIncomplete = result?.reason === 'left' || (!isCorrespondence && players.some(({ hasLeft }) => hasLeft))
+  const again = !isIncomplete && (offer || notice?.key !== 'rematchDeclined')
   return {
     line: failure || (offer ? say.wantsRematch(offer.playerName) : refusal),
-    buttons: {
-      again: !isIncomplete && (offer || notice?.key !== 'rematchDeclined'),
+    parts: {
+      again,
+      unrated: again && players.length > 1 && !players.some(({ id }) => isBot(id)),
       refuse: offer,
       another: players.length > 1 && !isCorrespondence && !offer,
     },

@@ -1,9 +1,11 @@
 // Requests to the page's own routes, which any node can answer.
 
+import { findSecondNode, nodesOf } from '../web/client/nodes.js'
 import { withTimeout } from '../web/client/rest.js'
 
 /** The node that has served the page; a proxy may have put it below a path. */
 export const SERVER = new URL('..', location.href).href
+findSecondNode(SERVER)
 
 const ANSWER_MS = 10_000
 /** A response can contain a look of 4 MiB. */
@@ -23,14 +25,22 @@ export const ask = (route, query) => load(`play/api/${route}?${new URLSearchPara
 /** Resolves to the code of a pack's look, or to undefined if no node has it now. @param {string} digest @returns {Promise<string | undefined>} */
 export const askLook = digest => load(`web/packs/${digest}/look.js`, 'text')
 
-/** @param {string} path @param {'json' | 'text'} kind @returns {Promise<any>} */
-async function load(path, kind) {
+/** Resolves to a battle's report as this player may read it, or to undefined if there is none now. @param {string} id @param {string} [token] @returns {Promise<any>} */
+export const askReport = (id, token) => load(`api/v1/battles/${id}`, 'json', token ? { authorization: `Bearer ${token}` } : {})
+
+/** @param {string} path @param {'json' | 'text'} kind @param {Record<string, string>} [headers] @returns {Promise<any>} */
+async function load(path, kind, headers) {
   const connected = nodes.connected()?.replace(/\/?$/, '/') ?? SERVER
   // The node that has answered last may hang, which takes long to find out.
-  for (const node of new Set([nodes.isOnline() ? connected : nodes.alive, nodes.alive, connected, SERVER])) {
+  for (const node of new Set([
+    nodes.isOnline() ? connected : nodes.alive,
+    nodes.alive,
+    connected,
+    ...nodesOf(SERVER).map(it => `${it}/`),
+  ])) {
     try {
       const url = new URL(path, node)
-      const response = await withTimeout(ANSWER_MS, signal => fetch(url, { signal }))
+      const response = await withTimeout(ANSWER_MS, signal => fetch(url, { signal, headers }))
       if (!response.ok) continue
       nodes.alive = node
       return await withTimeout(BODY_MS, signal =>

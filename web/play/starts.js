@@ -5,7 +5,7 @@
 /** @import { Game } from './game.js' */
 
 import { isBot, randomId } from '../web/client/util.js'
-import { codeOf, declineRematch, fail, leave, nameField, openGame, request, start } from './actions.js'
+import { codeOf, declineRematch, fail, guest, leave, openGame, request, start } from './actions.js'
 import { ruleSetOf, teamOf } from './lobby.js'
 import { joining } from './pack.js'
 import { advance, isPractice, playInRoom, wantBattle } from './room.js'
@@ -24,7 +24,7 @@ export const findAnother = (client, game) =>
 /** @param {BattleClient<any>} client @param {Game} game */
 export async function findOpponent(client, game, ruleSet = ruleSetOf(game)) {
   await leave(client)
-  const asked = joining(game, nameField.value, teamOf(game), ruleSet)
+  const asked = joining(game, guest.stored?.name ?? '', teamOf(game), ruleSet)
   if (!ruleSet.isCorrespondence) return await client.join(...asked)
   const { roomId } = await client.correspondence.request(...asked)
   if (roomId) await openGame(roomId)
@@ -34,7 +34,7 @@ export async function findOpponent(client, game, ruleSet = ruleSetOf(game)) {
 export async function inviteFriend(client, game) {
   const ruleSet = ruleSetOf(game)
   if (!ruleSet.isCorrespondence) return await openRoom()(client, game)
-  const [team, options] = joining(game, nameField.value, teamOf(game), ruleSet)
+  const [team, options] = joining(game, guest.stored?.name ?? '', teamOf(game), ruleSet)
   await client.correspondence.invite(team, { ...options, seats: chosenSize(ruleSet), options: chosenOptions(game, ruleSet) })
 }
 
@@ -69,7 +69,12 @@ export const playAlone = (client, game) => (ruleSetOf(game).isCorrespondence ? f
 export const rematch =
   ({ roomId: rematchOf, ruleSetId, isCorrespondence }) =>
   async (client, game) => {
-    const [team, options] = joining(game, nameField.value, teamOf(game), game.ruleSets.find(it => it.id === ruleSetId) ?? ruleSetOf(game))
+    const [team, options] = joining(
+      game,
+      guest.stored?.name ?? '',
+      teamOf(game),
+      game.ruleSets.find(it => it.id === ruleSetId) ?? ruleSetOf(game),
+    )
     if (!isCorrespondence) {
       await leave(client)
       return await client.join(team, { ...options, rematchOf })

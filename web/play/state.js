@@ -15,13 +15,13 @@
  * @property {boolean} [isListOpen] Whether "Your games" is shown over a battle.
  * @property {Notice} [notice]
  * @property {{ onlinePlayers: number, matchmakingQueue: number, isBusy?: boolean }} [counts]
- * @property {{ result?: object, announcement?: object }} dismissed What the player has closed.
+ * @property {{ battle?: object, announcement?: object }} dismissed What the player has closed.
  * @property {{ code: string }} [awaitedRoom] The room that the player enters once its battle is over.
  * @property {boolean} isBusy Whether one of the player's requests is under way.
  * @property {number} navigations How many changes of the address are still being followed.
  */
 
-/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'removedWhileAway' | 'wentOn' | 'cancelled' | 'notYourGame' | 'gameGone' | 'notifyDenied' | 'roomPlays' } | { key: 'failed', message: string } | { key: 'lastBattle', battle: NonNullable<Link['battle']> }} Notice */
+/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'removedWhileAway' | 'wentOn' | 'cancelled' | 'notYourGame' | 'gameGone' | 'notifyDenied' | 'roomPlays' } | { key: 'failed', message: string }} Notice */
 /** @typedef {typeof transitions} Transitions */
 /** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data] ? Data : unknown) }[keyof Transitions]} Event */
 
@@ -39,6 +39,7 @@ const FAILURES = /** @type {const} */ ({
   REMATCH_UNAVAILABLE: 'noRematch',
   GUESTS_DISABLED: 'noGuests',
   GUEST_REFUSED: 'refused',
+  UNREACHABLE: 'noServer',
   LOGIN_ENDED: 'loginEnded',
   REFRESH_TOKEN_INVALID: 'loginEnded',
 })
@@ -64,6 +65,9 @@ export const losesRoom = ({ status, isBusy }, next) => Boolean(status.room) && !
 /** @param {State} state @param {Status<any>} next */
 const entersBattle = ({ status }, next) => Boolean(next.battle?.id) && next.battle?.id !== status.battle?.id && !next.result
 
+/** What the player dismisses by closing the result, if there is one. @param {State} state */
+export const resultIn = ({ status }) => (status.result ? { battle: status.battle } : {})
+
 /** @param {State} state @returns {'pause' | 'lobby' | 'battle' | 'busy' | 'looking' | 'room'} */
 export function screenOf(state) {
   const { connection, closed, battle, result, queue, room } = state.status
@@ -71,7 +75,7 @@ export function screenOf(state) {
   if (connection === 'closed') return 'lobby'
   const isShown = playsByCorrespondence(state.status)
     ? Boolean(battle?.id) && battle?.id === state.address.game
-    : !result || result !== state.dismissed.result
+    : !result || battle !== state.dismissed.battle
   if (battle && isShown) return 'battle'
   if (state.awaitedRoom) return 'busy'
   if (isInvited(state) || linkOf(state)) return 'lobby'

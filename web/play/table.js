@@ -13,12 +13,14 @@ import { h, show } from '../web/dom.js'
 import { Forms } from '../web/game/form.js'
 import { isObject, label, short } from '../web/game/json.js'
 import { isOptional, offersOf } from '../web/game/offers.js'
+import { Plain, titleOf } from '../web/game/plain.js'
 import { tree, trees } from '../web/game/tree.js'
+import { confirmedButton } from './confirm.js'
 import { at } from './dom.js'
-import { finalResult, showEnd } from './end.js'
+import { showEnd } from './end.js'
 import { listeners, look } from './game.js'
-import { readable, readableChoice, titleOf } from './plain.js'
 import { removableIn } from './room.js'
+import { tab } from './storage.js'
 import { awaitedNames, knownClocks, newsOf, standingOf } from './versus.js'
 import { language, words } from './words.js'
 
@@ -51,8 +53,7 @@ const fresh = () => ({
   pending: /** @type {{choice: Json, drawn: Deferred<void>} | undefined} */ (undefined),
   refusal: '',
   search: '',
-  /** The key of the button that waits for a second press. */
-  confirming: '',
+  plain: new Plain(words),
   /** Whether the player has confirmed giving up. The client sends it as soon as it can. */
   hasGivenUp: false,
   /** Whether the player has put the look aside, which may have stopped working without an error. */
@@ -83,6 +84,20 @@ function endPrompt() {
   turn += 1
 }
 
+/** Stores what is typed into the forms, before a reload or before a phone drops the tab. */
+function storeDrafts() {
+  if (status.battle?.id) tab.set('drafts', JSON.stringify([status.battle.id, forms.drafts, optionalForms.drafts]))
+}
+addEventListener('pagehide', storeDrafts)
+document.addEventListener('visibilitychange', () => (document.hidden ? storeDrafts() : tab.set('drafts', '')))
+
+/** @param {string | undefined} id The battle's. */
+function restoreDrafts(id) {
+  const [of, own, optional] = JSON.parse(tab.get('drafts') ?? '[]')
+  if (id && of === id) [forms.drafts, optionalForms.drafts] = [own, optional]
+  tab.set('drafts', '')
+}
+
 /** Ends the wait for the result of a choice. */
 function settle() {
   clearTimeout(holdTimer)
@@ -102,6 +117,7 @@ function awaitsChoices({ messages, choices, result, clocks, seat = 0 }) {
 /** @param {Status<any>} next */
 export function update(next) {
   const wasSending = latest.isSending
+  if (latest === INITIAL_STATUS) restoreDrafts(next.battle?.id)
   latest = next
   // A choice's result arrives before its ack. Drawing it now would show the next turn with the last turn's choices.
   if (next.isSending && wasSending) return rewrite()
@@ -113,6 +129,7 @@ export function update(next) {
 function drawLatest() {
   const [before, next] = [status, latest]
   status = next
+  battle.plain.learn(next)
   // Another player's move can change the choices, and must not wipe what this one is typing.
   const isStillAsked = next.prompt !== undefined && !before.isSending && !battle.pending
   if (before.isSending && !next.isSending) settle()
@@ -165,9 +182,8 @@ async function sendOptional(choice) {
 /** @param {unknown} error */
 const refusalOf = error => (error instanceof BattleError && error.code === 'CHOICE_REFUSED' ? error.details : words().notAllowed)
 
-const names = () => status.players.map(({ name }) => name)
 /** @param {Json} choice */
-const textOf = choice => label(readableChoice(choice, names()))
+const textOf = choice => label(battle.plain.choice(choice))
 
 /** The choices that the player need not make. @param {Offers} offers */
 function optionalChoices({ optional, optionalForms: schemas }) {
@@ -220,22 +236,6 @@ function buttons(choices) {
   ]
 }
 
-/** A button that acts on its second press. @param {string} key @param {string} text @param {string} question @param {() => void} act */
-function confirmedButton(key, text, question, act) {
-  const ask = (/** @type {string} */ confirming) => {
-    battle.confirming = confirming
-    rewrite()
-  }
-  const onclick = () => {
-    if (battle.confirming !== key) return ask(key)
-    act()
-    ask('')
-  }
-  // Removing the button blurs it in the middle of a redraw.
-  const onblur = () => setTimeout(() => battle.confirming === key && ask(''))
-  return h('button', { key, type: 'button', class: 'danger quiet', onclick, onblur }, battle.confirming === key ? question : text)
-}
-
 function giveUp() {
   const own = battle
   own.hasGivenUp = true
@@ -255,7 +255,9 @@ function removeButtons() {
     rewrite()
   }
   return absent.map(({ playerId, playerName }) =>
-    confirmedButton(playerId, words().kick(playerName), words().reallyKick(playerName), () => client.kick(playerId).catch(refused)),
+    confirmedButton(`remove ${playerId}`, words().kick(playerName), words().reallyKick(playerName), () =>
+      client.kick(playerId).catch(refused),
+    ),
   )
 }
 
@@ -282,7 +284,7 @@ function otherButtons() {
       !look.error &&
       (!status.result || battle.isPlain) &&
       h('button', { key: 'plain', type: 'button', class: 'quiet', onclick: toggle }, battle.isPlain ? words().showLook : words().showPlain),
-    ...(isPlaying ? [...removeButtons(), confirmedButton('give up', leave, really, giveUp)] : []),
+    ...(isPlaying ? [...removeButtons(), confirmedButton(`give up ${status.battle?.id}`, leave, really, giveUp)] : []),
   ]
   return all.some(Boolean) && h('div', { key: 'others', class: 'others' }, all)
 }
@@ -309,7 +311,7 @@ export function rewrite() {
     look?.draw({
       view,
       seat,
-      names: names(),
+      names: players.map(({ name }) => name),
       absent: players.flatMap(({ awayUntil, hasLeft }, at) => (hasLeft || awayUntil !== undefined ? [at] : [])),
       ...offers,
       messages,
@@ -331,7 +333,7 @@ export function rewrite() {
     !drawn &&
       !isHidden &&
       view !== undefined &&
-      tree('view', readable(view, names()), before === undefined ? before : readable(before, names())),
+      tree('view', battle.plain.value(view), before === undefined ? before : battle.plain.value(before)),
   )
   show(
     at('log'),
@@ -344,14 +346,14 @@ export function rewrite() {
             null,
             h('b', null, titleOf(type === type.toUpperCase() ? type.toLowerCase() : type)),
             ' ',
-            data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(readable(data, names())), 300),
+            data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(battle.plain.value(data)), 300),
           ),
     ),
   )
   show(at('refusal'), refusal)
   tick()
   show(at('actions'), !result && !drawn?.about?.offersOptional && optionalChoices(offers), otherButtons())
-  if (result) return showEnd(finalResult(status) ?? result, client.playerId, players)
+  if (result) return showEnd(result, client.playerId, players)
   const isOurs = !drawn || drawn.about?.offersChoices === false
   show(at('choices'), isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)])
 }

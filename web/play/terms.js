@@ -7,8 +7,8 @@
 import { h, show } from '../web/dom.js'
 import { Forms } from '../web/game/form.js'
 import { label } from '../web/game/json.js'
+import { Plain, titleOf } from '../web/game/plain.js'
 import { at } from './dom.js'
-import { readable, titleOf } from './plain.js'
 import { tab } from './storage.js'
 import { redraw } from './store.js'
 import { words } from './words.js'
@@ -43,7 +43,7 @@ export const chosenOptions = (game, ruleSet) => JSON.parse(tab.get(keyOf(game, r
 /** Describes each option with its value, or else its default. @param {RuleSet} ruleSet @param {Values | null} [values] */
 export function describeOptions({ options = {} }, values) {
   const parts = Object.entries(options).map(
-    ([name, schema]) => `${schema.title ?? titleOf(name)}: ${label(readable(values?.[name] ?? schema.default, []))}`,
+    ([name, schema]) => `${schema.title ?? titleOf(name)}: ${label(new Plain(words).value(values?.[name] ?? schema.default))}`,
   )
   return parts.join(' · ')
 }

@@ -6,7 +6,7 @@
 import { clocksOf } from '../web/client/client.js'
 import { h, show } from '../web/dom.js'
 import { at } from './dom.js'
-import { finalResult, rankOf } from './end.js'
+import { rankOf } from './end.js'
 import { words } from './words.js'
 
 /** With this many seconds left, a running clock is red. */
@@ -41,19 +41,21 @@ const isAbsent = ({ keepsSeats, result }, { awayUntil, hasLeft }) =>
 /** Draws the players: in the order of their seats, and a table's result by place and side. @param {Status<any>} status */
 export function drawVersus(status) {
   const [say, clocks, { players, room, battle }] = [words(), knownClocks(status), status]
-  const end = players.length > 2 ? finalResult(status) : undefined
+  const end = players.length > 2 ? status.result : undefined
   const sides = (room?.battleRoomId === battle?.id && players.length > 2 && room?.config.sides) || []
   const rows = players.map((player, seat) => {
     const { id, name, hasLeft, isOut } = player
     const [own, rank, isAway] = [end?.places?.[seat], end && rankOf(end, id), isAbsent(status, player)]
-    const time = !own && !hasLeft && !isOut && status.clocks[seat] && timer(clocks[seat] ?? status.clocks[seat], status.isCorrespondence)
+    // The record has no clocks, and the client's last reading may be from well before the end.
+    const reading = !status.result && !hasLeft && !isOut && status.clocks[seat]
+    const time = reading && timer(clocks[seat] ?? reading, status.isCorrespondence)
     const side = sides.length > 1 && say.side(sides.findIndex(it => it.includes(seat)) + 1)
     const note = !own && (hasLeft ? say.gone : isOut ? say.out : isAway ? say.absent : side)
     const state = [clocks[seat]?.running && 'asked', isAway && 'away', hasLeft && 'gone', own?.result === 'won' && 'won']
     const row = h(
       'li',
       { class: state.filter(Boolean).join(' ') },
-      h('span', null, h('b', { title: name }, name), seat === status.seat && h('small', { class: 'soft' }, say.you)),
+      h('span', null, h('b', { title: name, translate: 'no' }, name), seat === status.seat && h('small', { class: 'soft' }, say.you)),
       note && h('small', { class: 'soft note' }, note),
       time && (clocks[seat] ? time : h('time', { title: say.unknownTime }, '–:––')),
       own && h('span', { class: 'place' }, rank ? say.place(rank.place) : say.outcome(own.result)),
@@ -63,6 +65,17 @@ export function drawVersus(status) {
   rows.sort((one, other) => one.place - other.place || one.side - other.side)
   at('versus').classList.toggle('many', players.length > 2)
   show(at('versus'), ...rows.map(({ row }) => row))
+}
+
+/** Numbers the players who have the name of one in an earlier seat. @param {Player[]} players */
+export function withDistinctNames(players) {
+  const taken = new Set()
+  return players.map(player => {
+    let { name } = player
+    for (let count = 2; taken.has(name); count += 1) name = `${player.name} (${count})`
+    taken.add(name)
+    return { ...player, name }
+  })
 }
 
 /** Says why the player no longer takes part in the battle that they see, if so. @param {Status<any>} status */

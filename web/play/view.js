@@ -8,10 +8,9 @@ import { drawAccount } from './account.js'
 import * as actions from './actions.js'
 import { canNotify, drawAttention, hasSound, notifies } from './attention.js'
 import { at, reveal } from './dom.js'
-import { summaryOf } from './end.js'
 import { drawBack, drawGames, offersElsewhere, waitingGuestOf } from './games.js'
 import { EARLIER_MAX, hasLogin } from './guest.js'
-import { describeResult, drawLink, isFull } from './link.js'
+import { drawLink, isFull } from './link.js'
 import { drawLobby, ruleSetOf, teamPicker } from './lobby.js'
 import { drawRoom } from './members.js'
 import { drawRematch } from './rematch.js'
@@ -97,7 +96,9 @@ function lobbyScreen(state, me) {
   drawStart(state)
   if (hasTerms) drawTerms({ game, ruleSet: ruleSetOf(game) }, me, actions.configureRoom)
   const { become, switchTo } = actions
-  drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, switchTo, changed: redraw })
+  // The link to another player's game asks for their login.
+  const isOwn = !address.game || link?.battle?.players.some(({ id }) => id === me)
+  drawAccount(guest, { canBind: status.connection === 'online' && Boolean(isOwn), become, switchTo, changed: redraw })
   return {
     ...drawCard(state, me, !hasInvitation && !link),
     start: !needsLogin(),
@@ -173,7 +174,6 @@ function drawCard(state, me, isHome) {
     second: IS_LOCAL && !PLAYER && !needsLogin(),
   })
   show(at('notice'), notice)
-  at('notice').classList.toggle('result', notice.startsWith(say.lastBattle('')))
   show(at('counts'), status.connection === 'online' && counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
   const ticket = status.correspondence?.tickets.find(({ invitation }) => invitation)
   const shared = status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''
@@ -220,7 +220,7 @@ function drawHeader(state) {
 }
 
 /** Returns what the lobby says first. @param {State} state */
-function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
+function noticeOf({ status: { closed }, notice }) {
   const say = words()
   const until =
     closed?.until && new Date(closed.until).toLocaleString(document.documentElement.lang, { dateStyle: 'medium', timeStyle: 'short' })
@@ -228,8 +228,6 @@ function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
   if (closed?.reason === 'banned' || closed?.code === 'BANNED') return say.banned(until) + reason
   if (closed?.reason === 'erased') return say.erased
   if (closed?.code === 'DISCONNECTED') return say.ended + reason
-  if (notice?.key === 'lastBattle') return say.lastBattle(describeResult(notice.battle, guest.client?.playerId ?? ''))
   if (notice && !headerKeyOf(notice)) return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
-  if (needsLogin()) return say.noGuests
-  return result && !battle && result !== dismissed.result ? say.lastBattle(summaryOf(result, guest.client?.playerId ?? '')) : ''
+  return needsLogin() ? say.noGuests : ''
 }

@@ -21,9 +21,13 @@ export function switchLanguage() {
   profile.set('language', chinese ? 'zh' : 'en')
 }
 
-/** Puts the fixed texts of the page in their places. */
+/** The language in which the fixed texts were written. */
+let written = ''
+
+/** Puts the fixed texts of the page in their places. Writing them again would undo a browser's translation. */
 export function translate() {
-  document.documentElement.lang = language()
+  if (written === language()) return
+  document.documentElement.lang = written = language()
   for (const place of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('[data-say]'))) {
     const text = words()[/** @type {'title'} */ (place.dataset.say)]
     place.textContent = text

@@ -195,10 +195,10 @@ test('two friends choose one side, keep it and their bots after a reload, and se
     for (const page of [ann, bob]) await result(page, 'Your side has won!')
     assert.deepEqual(await bob.locator('#versus .place').allInnerTexts(), [...Array(4).fill('Won'), ...Array(4).fill('Lost')])
     await inspect(bob, 'sides-result')
-    await press(bob, 'Show the room')
     await ann.reload()
+    await allPress([ann, bob], 'Show the room')
   }
-  await press(ann, `Remove ${robert}`)
+  for (const label of [`Remove ${robert}`, `Really remove ${robert}?`]) await press(ann, label)
   await sees(bob, '#notice', 'The host has removed you from the room.')
 })
 

@@ -95,32 +95,15 @@ test("a closed room's link shows its last result", async () => {
   await says(cy, 'Ann has won')
 })
 
-test('a host who returns after the end of a battle sees its result in the room', async () => {
+test('a host who returns after the end of a battle sees its result, and is still in the room', async () => {
   const node = await serve({}, { DISCONNECT_GRACE_PERIOD_TTL: '1' })
   const { ann, bob } = await pair(node)
   await ann.goto('about:blank')
   await result(bob, 'You have won!')
   await ann.goto(`${node.url}/play/`)
-  await ann.locator('#notice', { hasText: 'Your last battle: You have lost' }).waitFor()
-  await ann.locator('#room').waitFor()
-})
-
-test('a player who returns after the end of a live battle sees its result, once', async () => {
-  const { url } = await serve()
-  const [ann, bob] = [await open(`${url}/play/`, 'Ann'), await open(`${url}/play/`, 'Bob')]
-  await press(ann, 'Find an opponent')
-  await ann.getByText('1 waiting').waitFor()
-  await press(bob, 'Find an opponent')
-  await bob.locator('#view').waitFor()
-  await bob.goto('about:blank')
-  await press(ann, 'win')
-  await result(ann, 'You have won!')
-  await bob.goto(`${url}/play/`)
-  await says(bob, 'You have lost')
-  await bob.goto(`${url}/play/`)
-  await press(bob, 'Find an opponent')
-  await press(bob, 'Stop looking')
-  await bob.locator('#invited h2').waitFor({ state: 'detached' })
+  await result(ann, 'You have lost')
+  await press(ann, 'Play again')
+  await bob.locator('#rematch', { hasText: 'Ann wants to play again' }).waitFor()
 })
 
 test('a refused guest is kept, also after the player has gone on as a new one', async () => {

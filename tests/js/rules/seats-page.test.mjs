@@ -109,7 +109,7 @@ test('a friend who has accepted an invitation is told that it was cancelled', as
   await press(bob, 'Join the game')
   await bob.getByText('Waiting for 1 more player').waitFor()
   await inspect(bob, 'seats-accepted')
-  await press(ann, 'Cancel')
+  for (const label of ['Cancel', 'Really cancel?']) await press(ann, label)
   await bob.getByText('An invitation was cancelled').waitFor()
 })
 
