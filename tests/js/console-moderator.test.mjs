@@ -69,7 +69,7 @@ for (const storage of ['the cluster', 'PostgreSQL']) {
 
       for (const open of [page, ...pages]) await forgets(open, 'Mallory')
       await pages[1].getByText('a player was erased').waitFor()
-      await pages[2].getByRole('link', { name: 'Bob' }).waitFor()
+      await pages[2].getByRole('heading', { name: 'an erased player and Bob' }).waitFor()
       assert.match(node.log, new RegExp(`player ${mallory.id} is banned`))
       assert.doesNotMatch(node.log, /Mallory/)
     })

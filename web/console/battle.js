@@ -2,6 +2,7 @@
 
 import { patched } from '../web/client/delta.js'
 import { h } from '../web/dom.js'
+import { isTree } from '../web/game/json.js'
 import { count, number, plain, span, time } from '../web/words.js'
 import { announce, closeRoom } from './actions.js'
 import { ask } from './api.js'
@@ -18,6 +19,7 @@ import { fightersOf, inWords, isQuiet, tell, tellCall } from './tell.js'
 
 /** So much of the story is shown at once, around the chosen step. */
 const SHOWN = 300
+const LINES_MAX = 12
 const PLAY_MS = 700
 
 /** The chosen step counts told messages; null follows the newest one. */
@@ -202,11 +204,15 @@ function story(messages, now, players) {
 
 /** The state of a scripted battle, part by part. @param {unknown} state @param {Seats} seats */
 function outline(state, seats) {
-  const parts = state?.constructor === Object ? Object.entries(state) : [['state', state]]
+  const fields = state?.constructor === Object ? Object.entries(state) : [['state', state]]
+  // A short list of structures, such as one for each seat, has a line for each.
+  const parts = fields.flatMap(([key, value]) =>
+    Array.isArray(value) && value.length <= LINES_MAX && value.some(isTree) ? value.map((it, at) => [`${key} ${at}`, it]) : [[key, value]],
+  )
   return [
     h(
       'dl',
-      { class: 'outline card', 'aria-label': 'State' },
+      { class: 'outline card', 'aria-label': 'State', tabindex: 0 },
       parts.map(([key, value]) => h('div', null, h('dt', { class: 'soft' }, inWords(key, seats)), h('dd', null, inWords(value, seats)))),
     ),
     rawJson('Raw state', state),

@@ -45,8 +45,11 @@ export const nothing = (what, more) => h('p', { class: 'nothing' }, what, more &
 /** A short word with a dot in the colour of what it means. @param {string} tone @param {Child[]} words */
 export const state = (tone, ...words) => h('span', { class: `state ${tone}` }, words)
 
-/** @param {string} playerId @param {string} name */
-export const player = (playerId, name) => h('a', { href: `#/players/${playerId}` }, h('bdi', null, name || playerId))
+/** A link to a player's page. The placeholder for an erased player has none. @param {string} playerId @param {string} name */
+export const player = (playerId, name) =>
+  /^deleted_player_{6}[AB]$/.test(playerId)
+    ? h('span', { class: 'soft' }, 'an erased player')
+    : h('a', { href: `#/players/${playerId}` }, h('bdi', null, name || playerId))
 
 /** How much of something is used. @param {number} part @param {string} [tone] */
 export const meter = (part, tone = '') =>
