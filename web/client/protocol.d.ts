@@ -356,6 +356,8 @@ export type CorrespondenceBattle = {
   isYourTurn: boolean
   /** Milliseconds until then. */
   msLeft: number | null
+  /** The name of the rules' latest `$news` for this player, until their next choice or the end. */
+  news?: string
   /** The player in the next seat. */
   opponentId: NanoIdText
   /** That player's name. */
@@ -1208,6 +1210,7 @@ export interface ClientEvents {
   /** Remove a member from the room. */
   kickPlayerFromPrivateRoom: { payload: {
     targetPlayerId: NanoIdText
+    undo?: boolean
   }, data: {
     status: "KICKED"
   } }

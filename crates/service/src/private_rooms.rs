@@ -55,6 +55,8 @@ pub enum RoomAction<'a> {
     TransferHost(PlayerId),
     /// As the host, removes a member.
     Kick(PlayerId),
+    /// As the host, lets a removed player join again.
+    Readmit(PlayerId),
     /// As the host, starts the battle with this team.
     Start(&'a Json),
 }
@@ -185,6 +187,7 @@ impl Service {
             }
             RoomAction::TransferHost(to) => PrivateRoomChange::TransferHost { to },
             RoomAction::Kick(player) => PrivateRoomChange::Kick { player },
+            RoomAction::Readmit(player) => PrivateRoomChange::Readmit { player },
         };
         Ok(ChangePrivateRoom { session, change }.into())
     }

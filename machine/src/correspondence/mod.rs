@@ -16,7 +16,7 @@ use crate::battles::outcome::{BattleResult, Outcome};
 use crate::clock::{LogTime, WallTime};
 use crate::codec::{self, Added};
 use crate::ids::{NANO_ID_LEN, PlayerId, RoomId, RuleSetId};
-use crate::levels::{BACKEND_LEVEL, SEATING_LEVEL, TABLES_LEVEL};
+use crate::levels::{BACKEND_LEVEL, DEFAULTS_LEVEL, SEATING_LEVEL, TABLES_LEVEL};
 use crate::limits::{ENDED_CORRESPONDENCE_PER_PLAYER_MAX, RECORD_BYTES_MAX};
 use crate::packs::PacksWriter;
 use crate::queues::BattleMode;
@@ -55,8 +55,10 @@ pub struct CorrespondenceRow {
     /// For each seat, the log time at which its player's last holiday ends or has ended.
     pub holidays: Added<PerSeat<LogTime>, BACKEND_LEVEL>,
     /// As in the room's [`BattleMode`].
-    pub(crate) sides: Added<Sides, TABLES_LEVEL>,
+    pub sides: Added<Sides, TABLES_LEVEL>,
     pub(crate) audience: Added<Option<Audience>, TABLES_LEVEL>,
+    /// The latest news for each player who has not chosen since. Empty after the end.
+    pub news: Added<Vec<News>, DEFAULTS_LEVEL>,
 }
 
 impl CorrespondenceRow {
@@ -256,7 +258,7 @@ impl CorrespondenceWriter<'_> {
             }
             self.0.set(player_key(player, room), Some(number(now.0.max(1))));
         }
-        self.put(room, &CorrespondenceRow { end: Some(end), ..battle });
+        self.put(room, &CorrespondenceRow { end: Some(end), news: Added::default(), ..battle });
     }
 
     /// Stores the room of a loaded battle.
@@ -329,6 +331,8 @@ impl CorrespondenceWriter<'_> {
     fn anonymise(&mut self, room: RoomId, mut battle: CorrespondenceRow, player: PlayerId) {
         let Some(seat) = battle.players.find(|it| *it == player) else { return };
         battle.names[seat] = ERASED_NAME.into();
+        // The rules' names for news are free text.
+        battle.news.clear();
         if let Some((result, _)) = &mut battle.end {
             // The rules' reason is free text.
             result.reason.take_if(|_| result.outcome.is_some());

@@ -67,6 +67,7 @@ impl Machine {
                     .unwrap_or_default(),
             ),
             audience: mode.map(|it| it.audience).unwrap_or_default(),
+            news: Added::default(),
         };
         CorrespondenceWriter(ctx.records).insert(id, &battle);
         for seat in battle.players.seats() {

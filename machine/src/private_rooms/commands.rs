@@ -17,8 +17,8 @@ use crate::codec::Added;
 use crate::commands::CommandHandler;
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId, SessionKey};
 use crate::levels::{
-    LATE_SPECTATORS_LEVEL, PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL, REMATCH_LEVEL, SEATING_LEVEL,
-    TABLES_LEVEL,
+    DEFAULTS_LEVEL, LATE_SPECTATORS_LEVEL, PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL, REMATCH_LEVEL,
+    SEATING_LEVEL, TABLES_LEVEL,
 };
 use crate::limits::{
     HOST_WAIT_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
@@ -257,6 +257,16 @@ pub enum PrivateRoomChange {
         /// The seat.
         seat: Seat,
     },
+    /// Lets a player whom the host has removed join again.
+    Readmit {
+        /// The removed player.
+        player: PlayerId,
+    },
+    /// Removes a host who has kept the others waiting ([`PrivateRoom::has_waited_for_host`]). Nodes propose it for a player.
+    DropHost {
+        /// How long they must have waited.
+        wait_ms: u64,
+    },
 }
 
 impl CommandHandler for ChangePrivateRoom {
@@ -269,6 +279,9 @@ impl CommandHandler for ChangePrivateRoom {
             PrivateRoomChange::Configure { config, .. } => config.level().max(Self::LEVEL),
             PrivateRoomChange::SetRules { terms, .. } => terms.level().max(Self::LEVEL),
             PrivateRoomChange::Sit { .. } => TABLES_LEVEL,
+            PrivateRoomChange::Readmit { .. } | PrivateRoomChange::DropHost { .. } => {
+                DEFAULTS_LEVEL
+            }
             _ => Self::LEVEL,
         }
     }
@@ -278,6 +291,12 @@ impl CommandHandler for ChangePrivateRoom {
         match change {
             PrivateRoomChange::Kick { player } => {
                 return machine.kick(ctx, session, *player).map(|()| Done);
+            }
+            PrivateRoomChange::Readmit { player } => {
+                return machine.readmit(session, *player).map(|()| Done);
+            }
+            PrivateRoomChange::DropHost { wait_ms } => {
+                return machine.drop_host(ctx, session, *wait_ms).map(|()| Done);
             }
             PrivateRoomChange::Leave => {
                 return machine.leave_table(ctx, session, None).map(|()| Done);
@@ -407,6 +426,8 @@ impl ChangePrivateRoom {
             // Already handled in `apply`, or the session is already a member.
             PrivateRoomChange::Leave
             | PrivateRoomChange::Kick { .. }
+            | PrivateRoomChange::Readmit { .. }
+            | PrivateRoomChange::DropHost { .. }
             | PrivateRoomChange::Return => {
                 return Ok(EditResult::Unchanged);
             }
@@ -437,6 +458,8 @@ impl fmt::Display for ChangePrivateRoom {
             PrivateRoomChange::Configure { config, .. } => write!(f, "rules={}", config.rule_set),
             PrivateRoomChange::TransferHost { to } => write!(f, "host={to}"),
             PrivateRoomChange::Kick { player } => write!(f, "kick={player}"),
+            PrivateRoomChange::Readmit { player } => write!(f, "readmit={player}"),
+            PrivateRoomChange::DropHost { wait_ms } => write!(f, "drop-host={wait_ms}ms"),
             PrivateRoomChange::Sit { player, seat } => write!(f, "sit={player} {seat}"),
             PrivateRoomChange::Return => f.write_str("return"),
             PrivateRoomChange::SetRules { rule_set, .. } => write!(f, "set-rules={rule_set}"),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+use super::commands::check_host;
 use super::persistent;
 use super::state::EditResult;
 use super::{Member, PrivateRoom, PrivateRoomRejection, PrivateRoomStage};
@@ -82,6 +83,27 @@ impl Machine {
             self.finish(ctx, id, None);
         }
         self.leave_table(ctx, &target.session, Some(by.player))
+    }
+
+    /// Lifts the bar on a player whom the host has removed, if there is one.
+    pub(crate) fn readmit(&mut self, by: &SessionKey, player: PlayerId) -> Result<(), Rejection> {
+        let room = self.private_rooms.of_session(by).ok_or(PrivateRoomRejection::NotMember)?;
+        check_host(room, by.player)?;
+        self.kicks.remove(&room.code, player);
+        Ok(())
+    }
+
+    /// Removes the host of this session's room, if the others have waited for long enough. The host may join again.
+    pub(crate) fn drop_host(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        by: &SessionKey,
+        wait_ms: u64,
+    ) -> Result<(), Rejection> {
+        let room = self.private_rooms.of_session(by).ok_or(PrivateRoomRejection::NotMember)?;
+        let host = room.member_of(room.host).filter(|_| room.has_waited_for_host(ctx.now, wait_ms));
+        let host = host.ok_or(PrivateRoomRejection::TargetReconnecting)?.session.clone();
+        self.leave_private_room(ctx, &host, None)
     }
 
     /// Returns whether all others who are still in a battle are on one side, and this seat is not.
@@ -213,6 +235,14 @@ impl Kicks {
             kicks.remove(0);
         }
         kicks.push((player, now.plus_ms(KICK_MS)));
+    }
+
+    fn remove(&mut self, code: &PrivateRoomCode, player: PlayerId) {
+        let Some(kicks) = self.0.get_mut(code) else { return };
+        kicks.retain(|(kicked, _)| *kicked != player);
+        if kicks.is_empty() {
+            self.0.remove(code);
+        }
     }
 
     pub(crate) fn players(&self) -> impl Iterator<Item = PlayerId> {

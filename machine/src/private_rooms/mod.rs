@@ -231,6 +231,20 @@ impl PrivateRoom {
             || present.count() >= self.config.terms.seats.min().max(2)
     }
 
+    /// Returns whether two or more players have been ready for this long, in a room whose battles only its absent host can
+    /// start. With `auto_start`, the players decide themselves when to go on.
+    pub fn has_waited_for_host(&self, now: LogTime, wait_ms: u64) -> bool {
+        let others = || self.players.iter().filter(|it| it.session.player != self.host);
+        !*self.config.auto_start
+            && self.is_waiting()
+            && self.member_of(self.host).is_some_and(|it| !it.is_connected())
+            && now.ms_since(self.changed_at) >= wait_ms
+            && self.can_go_on()
+            && others().count() >= 2
+            && others().all(|it| it.is_bot() || it.is_ready && it.is_connected())
+            && !others().all(Member::is_bot)
+    }
+
     /// Moves a player to a seat, and whoever had it to theirs.
     pub(crate) fn seat_player(
         &mut self,

@@ -100,6 +100,10 @@ impl Machine {
         if before.prompts != turn.prompts {
             battle.moved_at = ctx.now;
         }
+        let unanswered = self.unanswered_news((id, &battle), before.after, news);
+        let unanswered = crate::Added::at_level(self.level, unanswered);
+        let has_other_news = battle.news != unanswered;
+        battle.news = unanswered;
         CorrespondenceWriter(ctx.records).put(id, &battle);
         for (at, News { input, seat, name }) in news.iter().enumerate() {
             if *input > before.after && battle.players.get(*seat).is_some() {
@@ -118,11 +122,32 @@ impl Machine {
             }
             reschedule_warning(ctx, (id, seat), before.low_time_at(seat), turn.low_time_at(seat));
         }
-        if (before.prompts, before.deadlines, before.left)
-            != (turn.prompts, turn.deadlines, turn.left)
+        if has_other_news
+            || (before.prompts, before.deadlines, before.left)
+                != (turn.prompts, turn.deadlines, turn.left)
         {
             ctx.emit(Effect::CorrespondenceChanged { players: battle.players });
         }
+    }
+
+    /// Returns the latest news for each player who has not chosen since. The row covers the inputs up to `recorded`.
+    fn unanswered_news(
+        &self,
+        (id, battle): (RoomId, &CorrespondenceRow),
+        recorded: u32,
+        added: &[News],
+    ) -> Vec<News> {
+        let inputs = self.rooms.get(id).and_then(|room| room.inputs.get(recorded as usize..));
+        let latest = |seat| {
+            let all = battle.news.iter().chain(added.iter().filter(|it| it.input > recorded));
+            let news = all.filter(|it| it.seat == seat).max_by_key(|it| it.input)?;
+            let is_answered = inputs.unwrap_or_default().iter().any(|it| {
+                it.number > news.input && matches!(it.input, Input::Select(by, _) if by == seat)
+            });
+            let name = truncated(&news.name, WEBHOOK_TEXT_BYTES_MAX);
+            (!is_answered).then_some(News { input: news.input, seat, name })
+        };
+        battle.players.seats().filter_map(latest).collect()
     }
 
     /// Returns whether a player was on turn, and nothing but their own choices has moved the battle on since.

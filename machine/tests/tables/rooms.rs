@@ -103,6 +103,44 @@ fn seat_is_lost_after_the_rule_sets_own_period_or_if_no_clock_runs() {
 }
 
 #[test]
+fn host_undoes_a_removal() {
+    let mut world = table(3, Sides::default());
+    let readmit = || PrivateRoomChange::Readmit { player: player(1) };
+    world.change(0, PrivateRoomChange::Kick { player: player(1) }).unwrap();
+    assert_eq!(world.change(2, readmit()), Err(PrivateRoomRejection::NotHost.into()));
+    assert_eq!(world.enter(session(1)).err(), Some(PrivateRoomRejection::Kicked.into()));
+    world.change(0, readmit()).unwrap();
+    world.enter(session(1)).unwrap();
+}
+
+#[test]
+fn absent_host_is_dropped_once_all_others_have_been_ready_for_long_enough() {
+    let mut world = World::new();
+    world.open_room(3, Sides::default(), false).unwrap();
+    for number in 1..3 {
+        world.enter(session(number)).unwrap();
+    }
+    play(&mut world, LIVE);
+    world.end(&[1, 2, 3], Sides::default());
+    let is_dropped = |world: &mut World, ms| {
+        world.wait(ms);
+        world.change(1, PrivateRoomChange::DropHost { wait_ms: 5_000 }).is_ok()
+    };
+    world.disconnect(0);
+    world.get_ready(session(1)).unwrap();
+    assert!(!is_dropped(&mut world, 5_000), "one player is not ready");
+    world.get_ready(session(2)).unwrap();
+    world.connect(session(0)).unwrap();
+    assert!(!is_dropped(&mut world, 5_000), "the host is back");
+    world.disconnect(0);
+    assert!(!is_dropped(&mut world, 4_999));
+    assert!(is_dropped(&mut world, 1));
+    assert_eq!(world.room().host, player(1));
+    world.connect(session(0)).unwrap();
+    world.enter(session(0)).unwrap();
+}
+
+#[test]
 fn any_player_removes_an_absent_host_who_may_come_back() {
     let mut world = table(3, Sides::default());
     let kick = || PrivateRoomChange::Kick { player: player(0) };

@@ -161,8 +161,14 @@ test('a player who is away gets the news by webhook, and the messages on opening
   for (const choice of [{ wave: true }, { $optional: 9 }, 'one']) await ann.choose(choice)
   const { player, name } = await hooks.next('battle.news', roomId)
   assert.deepEqual([player.id, name], [bob.playerId, 'nine'])
+  const listed = async () => (await bob.correspondence.list()).battles[0].news
+  assert.equal(await listed(), 'nine')
   await bob.correspondence.open(roomId)
   await until('the messages', () => String(bob.status.messages.map(({ type }) => type).filter(it => it !== 'TURN_ACTION')) === 'BATTLE_START,WAVE,$news')
+  assert.equal(await listed(), 'nine')
+  await until('the optional choices', () => bob.status.optional.length > 0)
+  await bob.chooseOptional({ wave: true })
+  await until('the news to be answered', async () => (await listed()) === undefined)
 })
 
 test('the backend is told when little time is left', async () => {

@@ -105,6 +105,7 @@ impl Gateway {
                 let player = if is_own { session.player } else { target(payload)? };
                 RoomAction::Sit(player, count(&payload["seat"]).unwrap_or(usize::MAX))
             }
+            _ if payload["undo"] == true => RoomAction::Readmit(target(payload)?),
             _ => RoomAction::Kick(target(payload)?),
         })
     }

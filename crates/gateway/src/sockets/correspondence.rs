@@ -50,6 +50,10 @@ pub struct CorrespondenceBattle {
     pub started_at: String,
     /// Whether the battle waits for this player.
     pub is_your_turn: bool,
+    /// The name of the rules' latest `$news` for this player, until their next choice or the end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub news: Option<String>,
     /// When the turn times out, or a battle without clocks is closed, as an ISO 8601 time. Null after the end, and
     /// during the turns of others if the rules hide them.
     #[schema(required = true)]
@@ -153,6 +157,7 @@ impl Correspondence {
                     .collect(),
                 started_at: iso_timestamp(game.started),
                 is_your_turn: result.is_none() && game.turn.prompts[seat].is_some(),
+                news: game.news.iter().find(|it| it.seat == seat).map(|it| it.name.to_string()),
                 deadline: ms_left.map(|ms| iso_timestamp(WallTime(wall.saturating_add(ms)))),
                 ms_left,
                 result: result.as_ref().map(WireResult::from),

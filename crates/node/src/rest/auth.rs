@@ -250,7 +250,7 @@ fn masked(email: &str) -> String {
 struct RenameForm {
     #[schema(min_length = 1)]
     player_id: String,
-    /// 1 to 30 UTF-16 code units, without control characters or line separators.
+    /// 1 to 30 UTF-16 code units, not all invisible, and without control characters or line separators.
     #[schema(min_length = 1, max_length = 30)]
     name: String,
 }

@@ -220,6 +220,7 @@ impl ApiError {
                 "BEING_ERASED",
             ),
             E::NameUnprintable => (bad, "名称不能包含控制字符", "VALIDATION_ERROR"),
+            E::NameBlank => (bad, "玩家名称不能为空", "VALIDATION_ERROR"),
             E::SelfBlock => (bad, "不能屏蔽自己", "CANNOT_BLOCK_YOURSELF"),
             E::TooWide(_) => (bad, "网段范围过大", "NETWORK_TOO_WIDE"),
             E::ReasonTooLong => (bad, "封禁原因过长", "REASON_TOO_LONG"),

@@ -38,6 +38,8 @@ pub enum AccountError {
     BeingErased,
     /// The name has a control character or a line separator.
     NameUnprintable,
+    /// The name has only spaces and invisible characters.
+    NameBlank,
     /// A player cannot block themselves.
     SelfBlock,
     /// The player is banned.

@@ -1,10 +1,13 @@
 //! Starts the battles of private rooms with `autoStart`. The node that has made the last change tries at once. The nodes
 //! of its players repeat that while the room is due, for example after a reconnect, and tell them why it cannot start.
+//! Any other room needs its host to start a battle, so these nodes remove a host who keeps the players waiting.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use serverv2_machine::{PrivateRoom, PrivateRoomCode, SessionKey};
+use serverv2_machine::{
+    ChangePrivateRoom, PrivateRoom, PrivateRoomChange, PrivateRoomCode, SessionKey,
+};
 use serverv2_raft::{ProposeError, next_poll};
 
 use crate::sockets::{Notice, Socket};
@@ -21,14 +24,25 @@ pub(crate) async fn start_due_rooms(service: Weak<Service>) {
     loop {
         next_poll(INTERVAL).await;
         let Some(service) = service.upgrade() else { return };
+        let (now, wait_ms) = (service.cluster.log_time(), service.grace_ms());
         let due = service.cluster.read(|machine, _| {
-            let due =
-                machine.private_rooms().filter(|it| it.is_due() && Some(&it.code) > after.as_ref());
+            let due = machine.private_rooms().filter(|it| {
+                (it.is_due() || it.has_waited_for_host(now, wait_ms))
+                    && Some(&it.code) > after.as_ref()
+            });
             due.take(BATCH).cloned().collect::<Vec<_>>()
         });
         after = due.value.get(BATCH - 1).map(|it| it.code.clone());
-        for room in due.value.iter().filter(|it| service.local_players(it).next().is_some()) {
-            service.start_or_explain(room).await;
+        for room in &due.value {
+            let Some(player) = service.local_players(room).next() else { continue };
+            if room.is_due() {
+                service.start_or_explain(room).await;
+            } else {
+                let change = PrivateRoomChange::DropHost { wait_ms };
+                let command = ChangePrivateRoom { session: player.session.clone(), change };
+                // The next search finds the room again if it still waits.
+                let _ = service.cluster.propose(command, None).await;
+            }
         }
     }
 }

@@ -131,7 +131,13 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 &["NOT_IN_ROOM", "NOT_HOST", "PLAYER_NOT_FOUND", "CANNOT_TRANSFER_TO_SELF"],
             ),
             Event::KickPlayerFromPrivateRoom => (
-                Some(target()),
+                Some(object(
+                    &["targetPlayerId"],
+                    &[
+                        ("targetPlayerId", schema_ref::<NanoIdText>()),
+                        ("undo", json!({"type": "boolean"})),
+                    ],
+                )),
                 status_ack("KICKED"),
                 &[
                     "NOT_IN_ROOM",
@@ -323,7 +329,8 @@ fn event_text(event: Event) -> EventText {
         }
         Event::KickPlayerFromPrivateRoom => (
             "Remove a member from the room.",
-            "The member may be a player or a spectator. They cannot join this room for 10 minutes.",
+            "The member may be a player or a spectator. They cannot join this room for 10 minutes. With `undo`, \
+             the host removes nobody, and lets that player join again.",
         ),
         Event::AddPrivateRoomBot => (
             "Seat a bot, which is ready with this team.",
