@@ -198,6 +198,8 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     configureRoom(options: RoomOptions): Promise<void>;
     /** Removes a member from the room. The host may; with `autoStart`, any player may remove one who is offline. @param {string} playerId */
     kick(playerId: string): Promise<void>;
+    /** Lets a player whom the host has removed join again at once. Only the host may. @param {string} playerId */
+    readmit(playerId: string): Promise<void>;
     /** Makes another member the host. Only the host may. @param {string} playerId */
     transferHost(playerId: string): Promise<void>;
     /**

@@ -401,6 +401,11 @@ export class BattleClient {
     await this.#session.ask('kickPlayerFromPrivateRoom', { targetPlayerId: playerId })
   }
 
+  /** Lets a player whom the host has removed join again at once. Only the host may. @param {string} playerId */
+  async readmit(playerId) {
+    await this.#session.ask('kickPlayerFromPrivateRoom', { targetPlayerId: playerId, undo: true })
+  }
+
   /** Makes another member the host. Only the host may. @param {string} playerId */
   async transferHost(playerId) {
     await this.#session.ask('transferPrivateRoomHost', { targetPlayerId: playerId })

@@ -8,6 +8,7 @@
 
 import { BattleError } from './error.js'
 import { STORE_TOKENS } from './guests.js'
+import { askForSecondNode, nodesOf, withoutSlash } from './nodes.js'
 import { StepReader } from './steps.js'
 import { deferred, ignore, pause, randomId } from './util.js'
 
@@ -102,6 +103,7 @@ export class Connection {
 
   open() {
     if (this.ready.done) this.ready = deferred()
+    if (this.#needsSecondNode) this.#followRequests()
     this.#connect()
   }
 
@@ -122,6 +124,7 @@ export class Connection {
     this.#drop()
     if (this.ready.done) this.ready = deferred()
     if (this.#tries > 0) this.#at = (this.#at + 1) % this.#urls.length
+    if (this.#needsSecondNode) this.#followRequests()
     const wait = Math.min(RETRY_MS * 2 ** this.#tries, RETRY_MS_MAX) * (0.5 + Math.random() / 2)
     this.#tries += 1
     this.#timer = setTimeout(() => this.#connect(), wait)
@@ -283,20 +286,19 @@ export class Connection {
     this.#timer = setTimeout(() => this.reconnect('silence'), SILENCE_MS)
   }
 
+  /** Goes to the second node if requests to the REST API have had to. */
+  #followRequests() {
+    const [best] = nodesOf(this.url)
+    if (this.#urls.some(url => withoutSlash(url) === best)) return
+    this.#at = this.#urls.length
+    this.#urls = [...this.#urls, best]
+  }
+
   /** Requests a second node in advance, to fail over to. */
   async #findSecondNode() {
     if (!this.#needsSecondNode) return
-    const here = new URL(this.url)
-    const answer = await fetch(`${here.href.replace(/\/$/, '')}/api/v1/cluster/assign`)
-      .then(it => it.json())
-      .catch(ignore)
-    if (!answer?.data) return
-    const { host, port } = answer.data
-    const local = /^(localhost|127\..*|\[::1\])$/
-    // A node that has no configured name calls itself `localhost`.
-    if (local.test(host) && !local.test(here.hostname)) return
-    const there = `${here.protocol}//${host}:${port}`
-    if (this.#urls.some(url => new URL(url).host === new URL(there).host)) return
+    const there = await askForSecondNode(this.url)
+    if (!there || this.#urls.some(url => new URL(url).host === new URL(there).host)) return
     this.#urls = [...this.#urls, there]
     this.#needsSecondNode = false
   }

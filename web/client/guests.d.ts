@@ -1,5 +1,5 @@
 // biome-ignore-all lint: made by tsc of guests.js
-import type { LanguageOption } from './rest.js';
+import type { LanguageOption, Urls } from './rest.js';
 export type Tokens = {
     token: string;
     refreshToken?: string;
@@ -45,14 +45,14 @@ export declare const tokensOf: ({ accessToken, refreshToken }: {
 /**
  * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
  * store the whole result.
- * @param {string} url
- * @param {string} [name] 1 to 30 characters.
+ * @param {Urls} url
+ * @param {string} [name] 1 to 30 characters, not all invisible.
  * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, the guest's ID is a secret that
  *   is enough to act as the guest.
  * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
  *   the server issued none.
  */
-export declare function createGuest(url: string, name?: string, options?: LanguageOption & {
+export declare function createGuest(url: Urls, name?: string, options?: LanguageOption & {
     protect?: boolean;
 }): Promise<{
     playerId: string;
@@ -62,28 +62,28 @@ export declare function createGuest(url: string, name?: string, options?: Langua
 }>;
 /**
  * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} playerId
  * @param {LanguageOption} [options]
  * @returns {Promise<Tokens>}
  */
-export declare function claimGuest(url: string, playerId: string, options?: LanguageOption): Promise<Tokens>;
+export declare function claimGuest(url: Urls, playerId: string, options?: LanguageOption): Promise<Tokens>;
 /**
  * Sends a request for tokens, and repeats it while its outcome is unknown.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} route
  * @param {object} body
  * @param {string | undefined} language
  * @param {string} [key] The idempotency key.
  */
-export declare function requestTokens(url: string, route: string, body: object, language: string | undefined, key?: string): Promise<any>;
+export declare function requestTokens(url: Urls, route: string, body: object, language: string | undefined, key?: string): Promise<any>;
 /**
  * Renames a player.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ playerId: string, name: string, token?: string }} player
  * @param {LanguageOption} [options]
  */
-export declare function rename(url: string, { playerId, name, token }: {
+export declare function rename(url: Urls, { playerId, name, token }: {
     playerId: string;
     name: string;
     token?: string;

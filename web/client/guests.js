@@ -1,9 +1,9 @@
 // Guests and their tokens: how they are created, stored and renewed.
 
-/** @import { LanguageOption } from './rest.js' */
+/** @import { LanguageOption, Urls } from './rest.js' */
 
 import { BattleError, hasCode } from './error.js'
-import { send, withTimeout } from './rest.js'
+import { send } from './rest.js'
 import { pause, randomId } from './util.js'
 
 /** @typedef {{ token: string, refreshToken?: string }} Tokens */
@@ -91,7 +91,7 @@ export class Login {
 
   /** Reports a refused claim. The handshake reports an unreachable server. @param {unknown} error */
   #reportClaim(error) {
-    if (!(error instanceof BattleError)) return
+    if (!(error instanceof BattleError) || error.code === 'UNREACHABLE') return
     if (this.#options.isHeard('claimError')) return this.#options.emit('claimError', error)
     const text = `the guest could not be protected (${error.message}). The next connection tries again.`
     if (!this.#hasWarnedOfClaim) console.warn(`serverv2-client: ${text}`)
@@ -109,7 +109,7 @@ export class Login {
 }
 
 /** Whether a failed request may have taken effect, or may succeed if it is repeated. @param {unknown} error */
-const isUnknown = error => !(error instanceof BattleError) || /_UNAVAILABLE$|^HTTP (200|5)/.test(error.code)
+const isUnknown = error => !(error instanceof BattleError) || /_UNAVAILABLE$|^UNREACHABLE$|^HTTP (200|5)/.test(error.code)
 
 /**
  * What this package remembers of its guests, least recently used first: their tokens, the idempotency key of a claim in
@@ -184,8 +184,8 @@ export const tokensOf = ({ accessToken, refreshToken }) => ({ token: accessToken
 /**
  * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
  * store the whole result.
- * @param {string} url
- * @param {string} [name] 1 to 30 characters.
+ * @param {Urls} url
+ * @param {string} [name] 1 to 30 characters, not all invisible.
  * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, the guest's ID is a secret that
  *   is enough to act as the guest.
  * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
@@ -203,7 +203,7 @@ export async function createGuest(url, name, options) {
 
 /**
  * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} playerId
  * @param {LanguageOption} [options]
  * @returns {Promise<Tokens>}
@@ -220,7 +220,7 @@ export async function claimGuest(url, playerId, options) {
 
 /**
  * Sends a request for tokens, and repeats it while its outcome is unknown.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} route
  * @param {object} body
  * @param {string | undefined} language
@@ -230,7 +230,7 @@ export async function requestTokens(url, route, body, language, key) {
   const headers = key ? { 'idempotency-key': key } : undefined
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await withTimeout(TOKENS_MS, signal => send(url, 'POST', `auth/${route}`, body, { language, headers, signal }))
+      return await send(url, 'POST', `auth/${route}`, body, { language, headers, timeout: TOKENS_MS })
     } catch (error) {
       if (!isUnknown(error) || attempt === TOKENS_ATTEMPTS) throw error
       await pause(RETRY_MS)
@@ -240,7 +240,7 @@ export async function requestTokens(url, route, body, language, key) {
 
 /**
  * Renames a player.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ playerId: string, name: string, token?: string }} player
  * @param {LanguageOption} [options]
  */

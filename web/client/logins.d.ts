@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of logins.js
 import type { Tokens } from './guests.js';
-import type { LanguageOption } from './rest.js';
+import type { LanguageOption, Urls } from './rest.js';
 export type Account = {
     playerId: string;
     name: string;
@@ -17,31 +17,31 @@ export type ExternalLogin = {
 /** @typedef {{ playerId: string, playerName: string, auth: { accessToken: string, refreshToken: string } }} ExternalLogin */
 /**
  * Starts from a login that the game's backend got from `POST /api/v1/external-login`.
- * @param {string} url
+ * @param {Urls} url
  * @param {ExternalLogin | string} login The `data` of that response, or only its refresh token, which this uses up.
  * @param {LanguageOption} [options]
  * @returns {Promise<Account>}
  */
-export declare function logIn(url: string, login: ExternalLogin | string, { language }?: LanguageOption): Promise<Account>;
+export declare function logIn(url: Urls, login: ExternalLogin | string, { language }?: LanguageOption): Promise<Account>;
 /**
  * Has a code sent to an email address: with `playerId` for `bindEmail`, and otherwise for `logInByEmail`.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ email: string, playerId?: string, token?: string }} player
  * @param {LanguageOption} [options]
  */
-export declare function sendEmailCode(url: string, { email, playerId, token }: {
+export declare function sendEmailCode(url: Urls, { email, playerId, token }: {
     email: string;
     playerId?: string;
     token?: string;
 }, { language }?: LanguageOption): Promise<void>;
 /**
  * Binds an email address to a player, who gets new tokens.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ email: string, code: string, playerId: string, token?: string }} player
  * @param {LanguageOption} [options]
  * @returns {Promise<Account>}
  */
-export declare function bindEmail(url: string, { email, code, playerId, token }: {
+export declare function bindEmail(url: Urls, { email, code, playerId, token }: {
     email: string;
     code: string;
     playerId: string;
@@ -49,21 +49,21 @@ export declare function bindEmail(url: string, { email, code, playerId, token }:
 }, { language }?: LanguageOption): Promise<Account>;
 /**
  * Logs in as the player who has bound an email address.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ email: string, code: string }} proof
  * @param {LanguageOption} [options]
  * @returns {Promise<Account>}
  */
-export declare function logInByEmail(url: string, { email, code }: {
+export declare function logInByEmail(url: Urls, { email, code }: {
     email: string;
     code: string;
 }, { language }?: LanguageOption): Promise<Account>;
 /**
  * Revokes the tokens of one login. The player's other logins stay valid.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ token: string }} login
  * @param {LanguageOption} [options]
  */
-export declare function logOut(url: string, { token }: {
+export declare function logOut(url: Urls, { token }: {
     token: string;
 }, { language }?: LanguageOption): Promise<void>;

@@ -1,7 +1,7 @@
 // Players who can continue on another device: with a login from the game's own backend, or with an email address.
 
 /** @import { Tokens } from './guests.js' */
-/** @import { LanguageOption } from './rest.js' */
+/** @import { LanguageOption, Urls } from './rest.js' */
 
 import { recall, remember, requestTokens, tokensOf } from './guests.js'
 import { request, send } from './rest.js'
@@ -12,7 +12,7 @@ import { ignore } from './util.js'
 
 /**
  * Starts from a login that the game's backend got from `POST /api/v1/external-login`.
- * @param {string} url
+ * @param {Urls} url
  * @param {ExternalLogin | string} login The `data` of that response, or only its refresh token, which this uses up.
  * @param {LanguageOption} [options]
  * @returns {Promise<Account>}
@@ -28,7 +28,7 @@ export async function logIn(url, login, { language } = {}) {
 
 /**
  * Has a code sent to an email address: with `playerId` for `bindEmail`, and otherwise for `logInByEmail`.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ email: string, playerId?: string, token?: string }} player
  * @param {LanguageOption} [options]
  */
@@ -38,7 +38,7 @@ export async function sendEmailCode(url, { email, playerId, token = playerId && 
 
 /**
  * Binds an email address to a player, who gets new tokens.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ email: string, code: string, playerId: string, token?: string }} player
  * @param {LanguageOption} [options]
  * @returns {Promise<Account>}
@@ -50,7 +50,7 @@ export async function bindEmail(url, { email, code, playerId, token = recall(pla
 
 /**
  * Logs in as the player who has bound an email address.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ email: string, code: string }} proof
  * @param {LanguageOption} [options]
  * @returns {Promise<Account>}
@@ -62,7 +62,7 @@ export async function logInByEmail(url, { email, code }, { language } = {}) {
 
 /**
  * Revokes the tokens of one login. The player's other logins stay valid.
- * @param {string} url
+ * @param {Urls} url
  * @param {{ token: string }} login
  * @param {LanguageOption} [options]
  */

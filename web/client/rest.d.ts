@@ -1,5 +1,6 @@
 // biome-ignore-all lint: made by tsc of rest.js
 import type { Leaderboard, LiveBattle, RatedBattle, Rating, RuleSet } from './resources.js';
+export type Urls = string | string[];
 export type LanguageOption = {
     /**
      * A language tag for the server's texts and guest names: Chinese for `zh`, and otherwise
@@ -7,6 +8,7 @@ export type LanguageOption = {
      */
     language?: string;
 };
+/** @typedef {string | string[]} Urls The server's URL, including any path prefix, or the URLs of its nodes. */
 /**
  * @typedef {object} LanguageOption
  * @property {string} [language] A language tag for the server's texts and guest names: Chinese for `zh`, and otherwise
@@ -22,83 +24,86 @@ export declare const userLanguage: () => string;
  */
 export declare function withTimeout<Result>(ms: number, send: (signal: AbortSignal) => Promise<Result>): Promise<Result>;
 /**
- * Sends a request, and resolves to the `data` of its response, or to the whole response if it has none.
- * @param {string} url
+ * Sends a request, and resolves to the `data` of its response, or to the whole response if it has none. If a node cannot
+ * serve it, the next one gets it.
+ * @param {Urls} url
  * @param {string} path The path below `/api/v1/`.
- * @param {LanguageOption & { query?: Record<string, number | boolean | undefined>, init?: RequestInit }} options
+ * @param {LanguageOption & { query?: Record<string, number | boolean | undefined>, init?: RequestInit, timeout?: number }} options
+ *   `timeout` is for each node. Without it, the last one can take any time.
  * @returns {Promise<any>}
  */
-export declare function request(url: string, path: string, { language, query, init }: LanguageOption & {
+export declare function request(url: Urls, path: string, { language, query, init, timeout }: LanguageOption & {
     query?: Record<string, number | boolean | undefined>;
     init?: RequestInit;
+    timeout?: number;
 }): Promise<any>;
 /**
  * Like `request`, with a JSON body.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} method
  * @param {string} path
  * @param {object} body
- * @param {LanguageOption & { token?: string, headers?: Record<string, string>, signal?: AbortSignal }} options
+ * @param {LanguageOption & { token?: string, headers?: Record<string, string>, timeout?: number }} options
  */
-export declare function send(url: string, method: string, path: string, body: object, { language, token, headers, signal }: LanguageOption & {
+export declare function send(url: Urls, method: string, path: string, body: object, { language, token, headers, timeout }: LanguageOption & {
     token?: string;
     headers?: Record<string, string>;
-    signal?: AbortSignal;
+    timeout?: number;
 }): Promise<any>;
 /**
  * Lists the rule sets of the active pack. Pass the `id` of one to `join` or `createRoom`.
- * @param {string} url
+ * @param {Urls} url
  * @param {LanguageOption} [options]
  * @returns {Promise<RuleSet[]>}
  */
-export declare function ruleSets(url: string, { language }?: LanguageOption): Promise<RuleSet[]>;
+export declare function ruleSets(url: Urls, { language }?: LanguageOption): Promise<RuleSet[]>;
 /**
  * Gets one rule set, with its rules as sentences.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} id
  * @param {LanguageOption} [options]
  * @returns {Promise<RuleSet & { isEloEnabled: boolean, rules: string[] }>}
  */
-export declare function ruleSet(url: string, id: string, { language }?: LanguageOption): Promise<RuleSet & {
+export declare function ruleSet(url: Urls, id: string, { language }?: LanguageOption): Promise<RuleSet & {
     isEloEnabled: boolean;
     rules: string[];
 }>;
 /**
  * Lists a player's ratings, highest first: one for each rule set in which they have finished a battle from the queue.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} playerId
  * @param {LanguageOption} [options]
  * @returns {Promise<Rating[]>}
  */
-export declare function ratings(url: string, playerId: string, { language }?: LanguageOption): Promise<Rating[]>;
+export declare function ratings(url: Urls, playerId: string, { language }?: LanguageOption): Promise<Rating[]>;
 /**
  * Lists a player's latest rated battles in a rule set, newest first.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} playerId
  * @param {string} ruleSetId
  * @param {LanguageOption & { limit?: number, token?: string }} [options] `limit` is at most 100, and defaults to 20.
  *   Without the player's `token`, an unlisted battle has no `battle_id`.
  * @returns {Promise<RatedBattle[]>}
  */
-export declare function ratingHistory(url: string, playerId: string, ruleSetId: string, { language, limit, token }?: LanguageOption & {
+export declare function ratingHistory(url: Urls, playerId: string, ruleSetId: string, { language, limit, token }?: LanguageOption & {
     limit?: number;
     token?: string;
 }): Promise<RatedBattle[]>;
 /**
  * Gets a page of a rule set's leaderboard.
- * @param {string} url
+ * @param {Urls} url
  * @param {string} ruleSetId
  * @param {LanguageOption & { limit?: number, offset?: number }} [options] `limit` is at most 100, and defaults to 50.
  * @returns {Promise<Leaderboard>}
  */
-export declare function leaderboard(url: string, ruleSetId: string, { language, limit, offset }?: LanguageOption & {
+export declare function leaderboard(url: Urls, ruleSetId: string, { language, limit, offset }?: LanguageOption & {
     limit?: number;
     offset?: number;
 }): Promise<Leaderboard>;
 /**
  * Lists up to 100 running battles that anyone may `watch`.
- * @param {string} url
+ * @param {Urls} url
  * @param {LanguageOption} [options]
  * @returns {Promise<LiveBattle[]>}
  */
-export declare function liveBattles(url: string, { language }?: LanguageOption): Promise<LiveBattle[]>;
+export declare function liveBattles(url: Urls, { language }?: LanguageOption): Promise<LiveBattle[]>;

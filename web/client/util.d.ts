@@ -43,3 +43,5 @@ export declare const pause: (ms: number) => Promise<any>;
 export declare function randomId(): string;
 /** @param {string} playerId */
 export declare const isBot: (playerId: string) => boolean;
+/** Whether a name shows something, and has no characters that the server refuses. @param {string} name */
+export declare const isUsableName: (name: string) => boolean;

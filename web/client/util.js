@@ -78,3 +78,7 @@ export function randomId() {
 
 /** @param {string} playerId */
 export const isBot = playerId => playerId.startsWith('serverv2_bot_')
+
+/** Whether a name shows something, and has no characters that the server refuses. @param {string} name */
+export const isUsableName = name =>
+  /[^\s\p{Default_Ignorable_Code_Point}\p{M}\u2800\ufff9-\ufffc]/u.test(name) && !/[\p{Cc}\u2028-\u202e\u2066-\u2069]/u.test(name)
