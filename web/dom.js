@@ -1,8 +1,8 @@
 // Elements made by functions, and a page that is changed into a new picture of itself.
 //
 // Views build what they want to show anew each time. `show` then changes the page only where it differs, so that focus,
-// scrolling and typed text stay. An element that a view keeps and shows again is left as it is. Whatever is given as a
-// child becomes text or an element, never markup.
+// scrolling, typed text and the browser's translation stay. An element that a view keeps and shows again is left as it
+// is. Whatever is given as a child becomes text or an element, never markup.
 
 /** @typedef {Node | string | number | null | undefined | false | Child[]} Child */
 /** @typedef {Record<string, string | number | boolean | null | undefined | ((event: any) => void)>} Attributes */
@@ -18,6 +18,12 @@ const drawn = new WeakMap()
 const kept = new WeakSet()
 /** The elements that were last drawn with the attribute `open`. @type {WeakSet<Node>} */
 const drawnOpen = new WeakSet()
+/** The children that an element was last drawn with. A translation may have put others in their places. @type {WeakMap<Node, Node[]>} */
+const contents = new WeakMap()
+/** What a text or a label was last drawn with. A translation may have changed it in place. @type {WeakMap<Node, string | null>} */
+const written = new WeakMap()
+/** The attributes that browsers translate. */
+const LABELS = ['alt', 'aria-label', 'placeholder', 'title']
 /** While a view draws: the node of the page that each placeholder stands for. @type {Map<ChildNode, Node> | undefined} */
 let placeholders
 
@@ -66,6 +72,8 @@ function fill(element, attributes, children) {
       placeholders.set(element.appendChild(document.createComment('')), node)
     }
   }
+  for (const label of element.attributes) if (LABELS.includes(label.name)) written.set(label, label.value)
+  contents.set(element, [...element.childNodes])
   made.add(element)
   return element
 }
@@ -82,7 +90,10 @@ function nodesOf(child) {
   if (child === null || child === undefined || child === false) return []
   if (Array.isArray(child)) return child.flatMap(nodesOf)
   if (child instanceof DocumentFragment) return [...child.childNodes]
-  return [child instanceof Node ? child : document.createTextNode(String(child))]
+  if (child instanceof Node) return [child]
+  const text = document.createTextNode(String(child))
+  written.set(text, text.data)
+  return [text]
 }
 
 /**
@@ -132,11 +143,15 @@ function changeChildren(parent, children, before) {
     if (drawn.has(node) || node.parentNode === parent) kept.add(node)
     return node
   })
+  const last = before ?? contents.get(parent)
+  if (last && hasTranslationOf(parent, last, wanted)) {
+    for (const [at, node] of last.entries()) if (node !== wanted[at]) change(node, wanted[at])
+    return last
+  }
   /** The children that can be changed, by kind and last first. @type {Map<string, Node[]>} */
   const spare = new Map()
   for (const child of [...present].reverse()) {
-    // A canvas has its picture in itself.
-    if (kept.has(child) || child instanceof HTMLCanvasElement) continue
+    if (!isChangeable(child)) continue
     const kind = kindOf(child)
     if (!spare.get(kind)?.push(child)) spare.set(kind, [child])
   }
@@ -158,19 +173,48 @@ function changeChildren(parent, children, before) {
       }
     }
   }
+  contents.set(parent, shown)
   return shown
+}
+
+/** A canvas has its picture in itself. @param {Node} node */
+const isChangeable = node => !kept.has(node) && !(node instanceof HTMLCanvasElement)
+
+/**
+ * Whether the browser has put `font` elements in the places of texts, as Chrome does, and the same texts are wanted again.
+ * @param {Node} parent
+ * @param {Node[]} last
+ * @param {Node[]} wanted
+ */
+function hasTranslationOf(parent, last, wanted) {
+  const isAlike = (/** @type {Node} */ old, /** @type {Node} */ node) =>
+    old instanceof Text
+      ? node instanceof Text && written.get(old) === node.data
+      : parent.contains(old) && (old === node || (isChangeable(old) && !kept.has(node) && kindOf(old) === kindOf(node)))
+  const isTranslated = [...parent.childNodes].some(child => child.nodeName === 'FONT')
+  return isTranslated && last.length === wanted.length && last.every((old, at) => isAlike(old, wanted[at]))
+}
+
+/** Changes a text or a label, unless it was last drawn with this value. @param {Node} node @param {string | null} value */
+function write(node, value) {
+  if ((written.get(node) ?? node.nodeValue) !== value) node.nodeValue = value
+  written.set(node, value)
 }
 
 /** @param {Node} old @param {Node} wanted */
 function change(old, wanted) {
-  if (!(old instanceof Element && wanted instanceof Element)) {
-    if (old.nodeValue !== wanted.nodeValue) old.nodeValue = wanted.nodeValue
-    return
-  }
+  if (!(old instanceof Element && wanted instanceof Element)) return write(old, wanted.nodeValue)
   const [entered, value] = [valueIn(old), valueIn(wanted)]
   changeOpen(old, wanted.hasAttribute('open'))
   for (const { name } of [...old.attributes]) if (!wanted.hasAttribute(name) && name !== 'open') old.removeAttribute(name)
-  for (const { name, value } of wanted.attributes) if (old.getAttribute(name) !== value && name !== 'open') old.setAttribute(name, value)
+  for (const { name, value } of wanted.attributes) {
+    const label = LABELS.includes(name) && old.getAttributeNode(name)
+    if (label) write(label, value)
+    else if (name === 'open' || old.getAttribute(name) === value) continue
+    // The pages' content security policy refuses the attribute.
+    else if (name === 'style') /** @type {HTMLElement} */ (old).style.cssText = value
+    else old.setAttribute(name, value)
+  }
   if (handlers.has(old) || handlers.has(wanted)) handle(old, handlers.get(wanted) ?? {})
   changeChildren(old, [...wanted.childNodes])
   if (value !== undefined) changeValue(/** @type {HTMLInputElement} */ (old), entered, value)

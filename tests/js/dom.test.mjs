@@ -102,3 +102,19 @@ test('an element that the view keeps is not changed into another', async () => {
     assert.equal(await page.innerHTML('body'), `<div>${isOwn ? 'own' : 'other'}</div>`)
   }
 })
+
+for (const [way, translate] of Object.entries({
+  'in `font` elements': text => text.replaceWith(Object.assign(document.createElement('font'), { textContent: text.data.toUpperCase() })),
+  'in place': text => void (text.data = text.data.toUpperCase()),
+})) {
+  test(`a translation ${way} stays until its text changes`, async () => {
+    const draw = await mount((h, [word, time]) => h('p', { title: word }, word, h('time', null, time)))
+    const shown = () => page.$eval('p', it => [it.title, it.textContent])
+    await draw(['mine', 9])
+    await page.evaluate(`{ const p = document.querySelector('p'); (${translate})(p.firstChild); p.title = 'MINE' }`)
+    for (const time of [8, 7]) await draw(['mine', time])
+    assert.deepEqual(await shown(), ['MINE', 'MINE7'])
+    await draw(['yours', 7])
+    assert.deepEqual(await shown(), ['yours', 'yours7'])
+  })
+}

@@ -87,6 +87,16 @@ export class Forms {
     this.#redraw = redraw
   }
 
+  /** What has been entered, as JSON that can be stored and set again. */
+  get drafts() {
+    return [...this.#drafts]
+  }
+
+  set drafts(entries) {
+    this.#drafts = new Map(entries)
+    this.#round += 1
+  }
+
   /** Empties all fields. */
   clear() {
     this.#drafts.clear()

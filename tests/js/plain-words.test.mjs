@@ -1,0 +1,26 @@
+// Which numbers of a game without a look read as players.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { label } from '../../web/game/json.js'
+import { Plain } from '../../web/game/plain.js'
+
+const players = [{ id: 'id-of-ann', name: 'Ann' }, { id: 'id-of-bob', name: 'Bob' }]
+
+/** Returns a value in words, for a player who was once offered these choices. */
+function read(view, choices = []) {
+  const plain = new Plain(() => ({ yes: 'yes', no: 'no' }))
+  for (const offered of [choices, []]) plain.learn({ players, view, choices: offered, optional: [], messages: [] })
+  return label(plain.value(view))
+}
+
+test('seats and IDs read as players', () => {
+  assert.equal(read({ from: 0, to: 1, wonBy: 0, next_player: 1, banker: 'id-of-bob' }), 'From Ann · To Bob · Won by Ann · Next player Bob · Banker Bob')
+  assert.equal(read({ winners: [1], scores: [0, 1] }), 'Winners Bob · Scores Ann: 0, Bob: 1')
+})
+
+test('amounts and places stay numbers', () => {
+  assert.equal(read({ cardsPerPlayer: 1, pointsForWinner: 0, turn: 1 }), 'Cards per player 1 · Points for winner 0 · Turn 1')
+  assert.equal(read({ from: 0, to: 1 }, [{ from: 0, to: 8 }]), 'From 0 · To 1')
+})
