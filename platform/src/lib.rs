@@ -9,6 +9,7 @@ mod cores;
 pub mod memory;
 pub mod net;
 pub mod process;
+pub mod shares;
 pub mod tasks;
 
 use std::path::PathBuf;

@@ -11,13 +11,13 @@ use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::harness::cgroup::ControlGroup;
+use crate::harness::cgroup::{ControlGroup, children};
 use crate::harness::large_views::{self, GET_STATE};
 use crate::harness::polling::PollingClient;
 use crate::harness::process::Options;
 use crate::harness::programs::program;
 use crate::harness::raw::dial;
-use crate::harness::{Http, Server, TestBattle, connected_guest, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, connected_guest, eventually, guest};
 use crate::metrics::scrape;
 
 const MIB: usize = 1024 * 1024;
@@ -106,15 +106,36 @@ async fn unfinished_messages_count_towards_the_memory_for_clients() {
     client.settle().await;
 }
 
-/// Returns the ids of a node's rules processes.
-fn runners(server: &Server) -> Vec<u32> {
-    let threads = fs::read_dir(format!("/proc/{}/task", server.pid())).expect("the node runs");
-    let lists = threads.filter_map(|it| fs::read_to_string(it.ok()?.path().join("children")).ok());
-    lists.collect::<String>().split_whitespace().flat_map(str::parse).collect()
+#[tokio::test]
+async fn no_battle_starts_or_is_spectated_while_views_exceed_their_memory() {
+    let Some(group) = ControlGroup::with_memory(4 * MEMORY_MIB) else { return };
+    let server = large_views::server(Options::default(), 2 * MIB).await;
+    group.add(server.pid());
+    let mut battles = Vec::new();
+    for _ in 0..9 {
+        battles.push(TestBattle::started(&server).await);
+    }
+    assert!(!server.has_logged("the memory for views is used up"));
+    group.set_memory(MEMORY_MIB);
+    server.wait_for_log("the memory for views is used up").await;
+    server.wait_for_log("the cluster is busy").await;
+
+    let (_, spectator) = connected_guest(&server).await;
+    let watch = [json!({"battleRoomId": battles[0].room})];
+    assert_eq!(spectator.rejected("joinSpectateBattle", &watch).await.0, "JOIN_FAILED");
+    let (ann, bob) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
+    ann.join().await;
+    bob.join().await;
+    assert_goes_on(&battles[0]).await;
+    assert!(ann.client.events("matchSuccess").is_empty());
+
+    group.set_memory(4 * MEMORY_MIB);
+    ann.matched().await;
+    spectator.ok("joinSpectateBattle", &watch).await;
 }
 
 fn kill_runners(server: &Server) {
-    for id in runners(server).into_iter().filter_map(|it| Pid::from_raw(it.cast_signed())) {
+    for id in children(server.pid()).into_iter().filter_map(|it| Pid::from_raw(it.cast_signed())) {
         // It may have exited.
         let _ = kill_process(id, Signal::KILL);
     }
@@ -124,7 +145,7 @@ fn kill_runners(server: &Server) {
 async fn kernel_kills_rules_processes_first_when_memory_runs_out() {
     let (options, _pack) = Options::default().with_rules(RULES);
     let server = options.start().await;
-    let scores = runners(&server).into_iter().map(|id| format!("/proc/{id}/oom_score_adj"));
+    let scores = children(server.pid()).into_iter().map(|id| format!("/proc/{id}/oom_score_adj"));
     let scores: Vec<_> = scores.flat_map(fs::read_to_string).collect();
     assert!(!scores.is_empty() && scores.iter().all(|it| it == "1000\n"), "{scores:?}");
 }

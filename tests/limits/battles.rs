@@ -52,6 +52,9 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Spectators in a private room", count(PRIVATE_ROOM_SPECTATORS_MAX), "a handful of friends", "`ROOM_FULL`"),
         ("Spectators of one battle on one node", count(SPECTATORS_MAX), "a few friends, or an audience spread over all nodes", "`JOIN_FAILED`"),
         ("Battles with spectators on one node", count(SPECTATOR_REPLICAS_MAX), "most battles have no spectators", "`JOIN_FAILED`"),
+        ("Views of scripted battles on one node, per GiB of its memory", bytes(serverv2_platform::shares::VIEWS.bytes_at(1 << 30)),
+            "two for each viewer of a battle; those below 4 KiB are exempt",
+            "running battles go on, but the node takes no new one; `JOIN_FAILED` for a battle's first spectator"),
     ]
 }
 

@@ -4,8 +4,8 @@ use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
 use serverv2_gateway::net::{self, accept, idle};
 use serverv2_node::rest::body::receive;
 use serverv2_node::rest::{rate, ratings, reports};
-use serverv2_node::server::bounds::CLIENT_MEMORY_DIVISOR;
 use serverv2_node::server::run::HEADER_BYTES_MAX;
+use serverv2_platform::shares;
 
 use super::{LimitRow, bytes, count, setting_default, time};
 
@@ -37,10 +37,10 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Body of a request, compressed and decompressed", bytes(setting_default("BODY_BYTES_MAX")).set_by("BODY_BYTES_MAX"),
             "under 1 KB for every client",
             "413 `PAYLOAD_TOO_LARGE`"),
-        ("Total size of the bodies being read", bytes(receive::BODIES_KIB_MAX * 1024),
-            "the first 4 KiB of each are exempt, so players are not affected",
+        ("Total size of the bodies being read", bytes(shares::BODIES.bytes_at(u64::MAX)),
+            "the first 4 KiB of each are exempt, so players are not affected; [less](../deploy.md#resource-limits) below 2 GiB of memory",
             "503 `CLUSTER_UNAVAILABLE`, `Retry-After: 1`"),
-        ("Memory for all clients, in percent of the [node's limit](../deploy.md#resource-limits)", count(100 / CLIENT_MEMORY_DIVISOR),
+        ("Memory for all clients, in percent of the [node's limit](../deploy.md#resource-limits)", count((100 * shares::CLIENTS.bytes_at(1 << 20)) >> 20),
             "a few KB for each client, of which 4 KiB are exempt; a WebSocket keeps the size of its largest view",
             "the clients that hold the most for the longest are disconnected"),
         ("Time for a body", time(receive::BODY_TIMEOUT),

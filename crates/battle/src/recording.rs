@@ -12,6 +12,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use serverv2_machine::{Digest, Machine, PackRef, Records, RoomId};
+use serverv2_platform::shares::{self, Charge};
 use serverv2_rules::ViewChange;
 
 use self::audiences::AudienceWriter;
@@ -25,8 +26,8 @@ use super::replica::Replica;
 pub const RECORD_KEY: &str = "$record";
 /// Maximum bytes of messages recorded for a live battle. A longer battle is rendered by a replay.
 pub(super) const LIVE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Maximum total bytes of finished recordings waiting for the renderer. The oldest are dropped first.
-const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// A recorder counts towards the memory for all of them in steps of this size, so that most moves change nothing shared.
+const COUNTED_BYTES: usize = 4 * 1024;
 
 /// Collects a replica's messages as a JSON array.
 pub struct Recorder {
@@ -34,6 +35,7 @@ pub struct Recorder {
     /// Set for a report whose readers get different parts.
     audiences: Option<Arc<Mutex<AudienceWriter>>>,
     bytes_max: usize,
+    charge: Charge,
 }
 
 /// A recorded battle, as JSON.
@@ -115,17 +117,21 @@ impl Recorder {
             let _ = serde_json::to_writer(&mut *text, message);
             writer.iter().for_each(|it| it.lock().begin(message));
         }));
-        Self { messages, audiences, bytes_max }
+        Self { messages, audiences, bytes_max, charge: shares::RECORDERS.charge(0) }
     }
 
-    /// Whether a live battle is better left to a replay: the recorder has exceeded its limit, or the players would have
-    /// to wait for a spectator's view.
-    pub fn should_stop(&self, replica: &Replica) -> bool {
+    /// Whether a live battle is better left to a replay: the recorder has exceeded its limit or the memory for all recorders,
+    /// or the players would have to wait for a spectator's view.
+    pub fn should_stop(&mut self, replica: &Replica) -> bool {
+        let rows = self.audiences.as_ref().map_or(0, |it| it.lock().bytes());
+        let bytes = self.messages.lock().len() + rows;
         let is_costly = |it: &Arc<Mutex<AudienceWriter>>| {
             it.lock().is_full()
                 || replica.battle().owned().is_some_and(OwnedBattle::skips_spectators)
         };
-        self.is_full() || self.audiences.as_ref().is_some_and(is_costly)
+        self.is_full()
+            || self.audiences.as_ref().is_some_and(is_costly)
+            || !self.charge.try_grow(bytes - bytes % COUNTED_BYTES)
     }
 
     fn is_full(&self) -> bool {
@@ -155,7 +161,8 @@ impl Recorder {
     }
 }
 
-/// Queue of finished recordings from the battle workers to the renderer, oldest first.
+/// Queue of finished recordings from the battle workers to the renderer. Beyond their share of the memory, the oldest
+/// are dropped.
 #[derive(Default)]
 pub struct Recordings {
     defers_reports: bool,
@@ -195,7 +202,7 @@ impl Recordings {
         queue.push_back((room, digest, recording));
         let size = |(_, _, it): &(RoomId, Digest, Recording)| it.bytes();
         let mut bytes: usize = queue.iter().map(size).sum();
-        while bytes > WAITING_BYTES_MAX {
+        while bytes > shares::RECORDINGS.bytes() {
             bytes -= queue.pop_front().as_ref().map_or(bytes, size);
         }
     }
@@ -221,6 +228,22 @@ impl Recordings {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::builtin::testing::sample_setup;
+    use crate::engines::Engines;
+
+    #[test]
+    fn recorder_stops_when_the_others_have_taken_the_memory() {
+        let (room, setup) = ("r".repeat(21).parse().unwrap(), sample_setup());
+        let engine = Engines::load(None).unwrap().get(&setup.pack).unwrap();
+        let mut replica = Replica::new(room, Arc::new(setup), None, engine.as_ref()).unwrap();
+        let mut recorder = Recorder::start(&mut replica, LIVE_BYTES_MAX);
+        let _others = shares::RECORDERS.charge(shares::RECORDERS.bytes() - COUNTED_BYTES);
+        let stops = [(); 2].map(|()| {
+            recorder.messages.lock().extend([b' '; COUNTED_BYTES]);
+            recorder.should_stop(&replica)
+        });
+        assert_eq!(stops, [false, true]);
+    }
 
     #[test]
     fn unneeded_recordings_expire() {

@@ -1,7 +1,6 @@
 //! The shared state of the routes. Handlers receive only an `Arc<App>`, which `server/start.rs` assembles.
 
 mod actor;
-pub mod bodies;
 pub(crate) mod language;
 pub mod rates;
 
@@ -29,7 +28,6 @@ use serverv2_stores::redis::mirror::Mirror;
 use serverv2_stores::reports::LocalReports;
 
 pub(crate) use self::actor::Operator;
-use self::bodies::BodyBudget;
 use self::rates::RateLimits;
 use crate::balance::Balance;
 use crate::balance::registry::Registration;
@@ -69,8 +67,6 @@ pub struct Components {
     pub tokens: Arc<TokenKeys>,
     /// Per-client rate limits.
     pub rates: RateLimits,
-    /// Memory budget for request bodies that are being read.
-    pub bodies: BodyBudget,
     /// Storage for accounts, email addresses and verification codes.
     pub accounts: Arc<dyn Accounts>,
     /// Counts the guests who have only a public id.

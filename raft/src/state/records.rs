@@ -17,11 +17,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use serverv2_machine::{CodecError, KeyValue, Order, RecordIter, Records, Value};
+use serverv2_platform::shares;
 use serverv2_storage::{RecordBase, RecordChange, StorageError};
 use tokio::sync::Notify;
 
-/// Layer size in bytes above which a snapshot is requested.
-const LAYER_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Layer size in bytes above which a snapshot is worthwhile at any time.
 const LAYER_BYTES_MIN: usize = 2 * 1024 * 1024;
 /// Time after which a smaller layer is worth a snapshot too. This limits the start after a crash to a few seconds of
@@ -206,7 +205,7 @@ impl OverlayRecords {
 
     /// Whether the active layer is large enough to need a snapshot. Returns true only once per layer.
     pub(crate) fn wants_snapshot(&mut self) -> bool {
-        let wants = self.active.bytes > LAYER_BYTES_MAX && !self.snapshot_requested;
+        let wants = self.active.bytes > shares::LAYER.bytes() && !self.snapshot_requested;
         self.snapshot_requested |= wants;
         wants
     }
@@ -356,11 +355,11 @@ mod tests {
     #[test]
     fn full_layer_requests_a_snapshot_once() {
         let mut records = OverlayRecords::default();
-        records.active.bytes = LAYER_BYTES_MAX + 1;
+        records.active.bytes = shares::LAYER.bytes() + 1;
         assert!(records.wants_snapshot());
         assert!(!records.wants_snapshot());
         records.freeze();
-        records.active.bytes = LAYER_BYTES_MAX + 1;
+        records.active.bytes = shares::LAYER.bytes() + 1;
         assert!(records.wants_snapshot(), "the next layer is also full");
     }
 }

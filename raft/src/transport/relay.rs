@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
 use serverv2_machine::NodeId;
+use serverv2_platform::shares;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
@@ -22,9 +23,6 @@ use super::peers::Peers;
 
 /// Maximum size of a message. A larger one is dropped.
 pub const RELAY_BYTES_MAX: usize = FRAME_BYTES_MAX - 1024;
-
-/// Maximum total size of the messages that a peer has yet to receive. Further ones are dropped.
-const QUEUED_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Maximum number of messages on the wire to one peer. Further ones wait.
 const IN_FLIGHT_MAX: usize = 1024;
@@ -50,6 +48,7 @@ type Queued = (RelayMessage, OwnedSemaphorePermit);
 /// The sending side of the connection to one peer.
 struct Link {
     queue: mpsc::UnboundedSender<Queued>,
+    /// A message that does not fit is dropped.
     free_bytes: Arc<Semaphore>,
     is_broken: AtomicBool,
 }
@@ -111,7 +110,7 @@ impl Relay {
             return Some(link.clone());
         }
         let (client, (queue, queued)) = (peers.client(to)?, mpsc::unbounded_channel());
-        let free_bytes = Arc::new(Semaphore::new(QUEUED_BYTES_MAX));
+        let free_bytes = Arc::new(Semaphore::new(shares::RELAY.bytes().max(FRAME_BYTES_MAX)));
         let link = Arc::new(Link { queue, free_bytes, is_broken: AtomicBool::new(false) });
         self.runtime.spawn(self.clone().run_link(peers.clone(), client, link.clone(), queued));
         links.insert(to, link.clone());

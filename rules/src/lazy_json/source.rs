@@ -7,7 +7,12 @@ use std::iter;
 use std::ops::Range;
 use std::sync::OnceLock;
 
+use serverv2_platform::shares::{self, Charge};
+
 use crate::json_scanner::{containers, string_end};
+
+/// A smaller text does not count as memory for views. An ordinary move thus touches nothing that all battles share.
+const COUNTED_BYTES_MIN: usize = 4 * 1024;
 
 /// Valid JSON, and the places of its arrays and objects.
 #[derive(Default)]
@@ -19,19 +24,26 @@ pub(super) struct Source {
     pub(super) fingerprint: OnceLock<u64>,
     /// The patch that has made the text from an earlier one.
     pub(super) patch: Option<Box<str>>,
+    _charge: Option<Charge>,
 }
 
 impl Source {
     /// Returns `None` if the text is not JSON.
     pub(super) fn new(text: String) -> Option<Self> {
-        Some(Self { containers: containers(&text)?, text, ..Self::default() })
+        Some(Self::counted(containers(&text)?, text))
+    }
+
+    fn counted(containers: Vec<Range<usize>>, text: String) -> Self {
+        let bytes = text.len() + size_of_val(containers.as_slice());
+        let charge = (bytes >= COUNTED_BYTES_MIN).then(|| shares::VIEWS.charge(bytes));
+        Self { text, containers, _charge: charge, ..Self::default() }
     }
 
     /// Copies the value at this place.
     pub(super) fn copy(&self, Range { start, end }: Range<usize>) -> Self {
         let inner = &self.containers[self.first_from(start)..self.first_from(end)];
         let containers = inner.iter().map(|it| it.start - start..it.end - start).collect();
-        Self { text: self.text[start..end].into(), containers, ..Self::default() }
+        Self::counted(containers, self.text[start..end].into())
     }
 
     /// Returns the deepest nesting.

@@ -7,6 +7,14 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(15);
+const MEMORY_FILES: [&str; 2] = ["memory.max", "memory.limit_in_bytes"];
+
+/// Returns the ids of a process's children, such as a node's rules processes.
+pub(crate) fn children(pid: u32) -> Vec<u32> {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("the process runs");
+    let lists = threads.filter_map(|it| fs::read_to_string(it.ok()?.path().join("children")).ok());
+    lists.collect::<String>().split_whitespace().flat_map(str::parse).collect()
+}
 
 /// A control group, which is removed on drop.
 pub(crate) struct ControlGroup(PathBuf);
@@ -42,10 +50,11 @@ impl ControlGroup {
 
     /// Creates a group with a limit on its memory.
     pub(crate) fn with_memory(mib: u64) -> Option<Self> {
-        let files = ["memory.max", "memory.limit_in_bytes"];
-        let group = Self::with(&files)?;
-        files.iter().filter(|it| group.has(it)).for_each(|it| group.set(it, &(mib << 20)));
-        Some(group)
+        Self::with(&MEMORY_FILES).inspect(|group| group.set_memory(mib))
+    }
+
+    pub(crate) fn set_memory(&self, mib: u64) {
+        MEMORY_FILES.iter().filter(|it| self.has(it)).for_each(|it| self.set(it, &(mib << 20)));
     }
 
     pub(crate) fn has(&self, file: &str) -> bool {

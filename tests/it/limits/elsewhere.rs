@@ -74,7 +74,14 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "Size of the packets queued for one client, without the largest",
         "only_unread_bytes_count_towards_the_limit_on_either_transport",
     ),
-    ("Size of the events behind which another is queued", "few_large_events_fill_an_inbox"),
+    (
+        "Size of the events behind which another is queued",
+        "large_events_queue_behind_an_unanswered_one_up_to_their_limit",
+    ),
+    (
+        "Views of scripted battles on one node, per GiB of its memory",
+        "no_battle_starts_or_is_spectated_while_views_exceed_their_memory",
+    ),
     (
         "Memory for all clients, in percent of the [node's limit](../deploy.md#resource-limits)",
         "slow_spectators_are_disconnected_before_memory_runs_out_and_nobody_else_is",

@@ -5,12 +5,14 @@ use std::time::Duration;
 use futures::FutureExt;
 use serde_json::{Value, json};
 
-use super::{LimitChecks, run_checks, with_memory_limit};
+use super::{LimitChecks, limit, run_checks, with_memory_limit};
 use crate::harness::polling::PollingClient;
 use crate::harness::process::Options;
 use crate::harness::{
-    ClientBuilder, DEADLINE, Http, RawSocket, Server, connected_guest, eventually, guest,
+    ClientBuilder, DEADLINE, Http, RawSocket, Server, TestBattle, connected_guest, eventually,
+    guest,
 };
+use crate::metrics::{scrape, wait_for_metric};
 
 /// An event that is acknowledged successfully whatever its arguments are.
 const PROBE_EVENT: &str = "getPlayerTimerState";
@@ -59,6 +61,28 @@ async fn queued_events_per_socket_are_limited() {
         EVENT_QUEUE_CHECKS,
     )
     .await;
+}
+
+#[tokio::test]
+async fn large_events_queue_behind_an_unanswered_one_up_to_their_limit() {
+    const SMALL: usize = 100;
+    const CUT: &str = "serverv2_sockets_cut_total";
+    let quarter = limit("Size of the events behind which another is queued") / 4;
+    let options = Server::with("FAILPOINTS", "battles=sleep(600000)");
+    let options = options.env("SOCKET_EVENTS_BURST", "1000");
+    let server = options.env("PLAYER_EVENTS_PER_SECOND", "1000").start().await;
+    let battle = TestBattle::paired(&server).await;
+    let send = async |sizes: &[usize]| {
+        for bytes in sizes {
+            let padding = "x".repeat(bytes - r#"["getState",""]"#.len());
+            battle.a.client.send(format!(r#"421["getState","{padding}"]"#)).await;
+        }
+    };
+    send(&[SMALL, quarter, quarter, quarter, quarter - 3 * SMALL, SMALL, SMALL]).await;
+    wait_for_metric(&server, "serverv2_socket_events_total", &[("event", "getState")], 7).await;
+    assert_eq!(scrape(&server).await.sum(CUT, &[]), 0.0);
+    send(&[2 * SMALL, SMALL]).await;
+    wait_for_metric(&server, CUT, &[("reason", "flood")], 1).await;
 }
 
 async fn namespace_joins(server: &Server, max: usize) {

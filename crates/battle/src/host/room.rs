@@ -227,7 +227,7 @@ impl HostedRoom {
         let end = self.replica.end();
         // An aborted battle has no end in its replica, and the renderer waits for as long as a recorder exists.
         let has_ended = end.is_some() || self.ended;
-        let should_stop = self.recorder.as_ref().is_some_and(|it| it.should_stop(&self.replica));
+        let should_stop = self.recorder.as_mut().is_some_and(|it| it.should_stop(&self.replica));
         let is_over = |_: &mut Recorder| has_ended || should_stop || self.coordinator != me;
         let Some(recorder) = self.recorder.take_if(is_over) else { return };
         match end.filter(|_| !should_stop) {

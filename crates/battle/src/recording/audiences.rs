@@ -71,6 +71,10 @@ impl AudienceWriter {
         Self { rows: String::new(), delta: String::new(), row: Vec::new(), players, bytes_max }
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.rows.len()
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.rows.len() > self.bytes_max
     }

@@ -245,7 +245,8 @@ impl InboxSender {
                 if state.is_closed {
                     return Admission::Rejected(inbound);
                 }
-                if is_full(state.events.iter().map(|(it, _)| it.text().len())) {
+                let bytes: usize = state.events.iter().map(|(it, _)| it.text().len()).sum();
+                if state.events.len() >= INBOX_MAX || bytes > INBOX_BYTES_MAX {
                     return Admission::Flood;
                 }
                 state.events.push_back((inbound, held));
@@ -256,21 +257,5 @@ impl InboxSender {
             RateDecision::Rejected => Admission::Rejected(inbound),
             RateDecision::Flood => Admission::Flood,
         }
-    }
-}
-
-/// Whether no event may follow events of these sizes.
-fn is_full(sizes: impl ExactSizeIterator<Item = usize>) -> bool {
-    sizes.len() >= INBOX_MAX || sizes.sum::<usize>() > INBOX_BYTES_MAX
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn few_large_events_fill_an_inbox() {
-        let half = INBOX_BYTES_MAX / 2;
-        assert!(!is_full([half, half].into_iter()) && is_full([half, half, 1].into_iter()));
     }
 }

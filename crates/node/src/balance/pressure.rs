@@ -9,7 +9,7 @@ use serverv2_base::system::cpu;
 use serverv2_battle::host::{Activity, BattleHost};
 use serverv2_gateway::health::Health;
 use serverv2_machine::{Command, LimitBattles, NodeId, PackRef};
-use serverv2_platform::GroupCpu;
+use serverv2_platform::{GroupCpu, shares};
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
@@ -183,6 +183,11 @@ impl Pressure {
         let limits = [self.load.next_limit(committed), self.memory_limit.map(|(limit, _)| limit)];
         let limit = match limits.into_iter().flatten().min() {
             _ if is_space_low => Some(0),
+            _ if shares::VIEWS.is_exceeded() => {
+                log_limited!(warn, ""; bytes = shares::VIEWS.bytes(), "the memory for views is used up; taking no further battles");
+                // It does not rise with the battles that the reserve for direct starts has admitted.
+                Some(battles.min(committed.unwrap_or(u32::MAX)).max(1))
+            }
             _ if serverv2_rules::budget::shortage().is_some() => Some(battles),
             _ if !self.is_enabled => None,
             limit if Instant::now() < self.stalls.1 => {

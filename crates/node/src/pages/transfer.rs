@@ -17,6 +17,7 @@ use axum::response::Response;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use parking_lot::Mutex;
+use serverv2_platform::shares;
 use sha2::{Digest as _, Sha256};
 
 use super::download;
@@ -26,9 +27,8 @@ pub(super) const IMMUTABLE: &str = "public, max-age=31536000, immutable";
 /// That of any other response with an `ETag`.
 pub(super) const REVALIDATE: &str = "no-cache";
 
-/// Maximum number and total size of the compressed copies. The one that was used longest ago is evicted.
+/// Maximum number of compressed copies. Beyond that, or their share of the memory, the one that was used longest ago is evicted.
 const COPIES_MAX: usize = 256;
-const COPIES_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The compressed copies by `ETag`, the latest first.
 static COPIES: Mutex<VecDeque<(HeaderValue, Bytes)>> = Mutex::new(VecDeque::new());
@@ -114,7 +114,8 @@ fn keep(tag: HeaderValue, copy: Bytes) {
     let mut copies = COPIES.lock();
     copies.push_front((tag, copy));
     while copies.len() > COPIES_MAX
-        || copies.iter().map(|(_, it)| it.len()).sum::<usize>() > COPIES_BYTES_MAX
+        || copies.len() > 1
+            && copies.iter().map(|(_, it)| it.len()).sum::<usize>() > shares::PAGES.bytes()
     {
         copies.pop_back();
     }

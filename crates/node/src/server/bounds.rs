@@ -1,4 +1,4 @@
-//! Derives the bounds on the clients' memory and on the rules processes from the limits of the host or container, and
+//! Derives the bounds on queues, caches and the rules processes from the limits of the host or container, and
 //! enforces them. The limits are read again each time, because a container can be resized.
 
 use std::time::Duration;
@@ -6,25 +6,26 @@ use std::time::Duration;
 use serverv2_base::system::open_files;
 use serverv2_config::Settings;
 use serverv2_gateway::net::buffers;
-use serverv2_platform::memory;
 use serverv2_platform::process::Memory;
+use serverv2_platform::{memory, shares};
 use serverv2_raft::{log_limited, next_poll};
 use serverv2_rules::budget::{self, Resources};
 
 /// Interval between measurements.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// This fraction of the memory limit may be held for clients.
-pub const CLIENT_MEMORY_DIVISOR: u64 = 4;
-/// The memory limit for that purpose on a system that reports none.
-const ASSUMED_MEMORY: u64 = 4 << 30;
+
+/// Reads the memory limit, and sizes the queues and caches by it.
+pub(super) fn follow_memory_limit() -> Option<u64> {
+    let limit = memory::limit().inspect(|bytes| shares::set_limit(*bytes));
+    buffers::set_bound(shares::CLIENTS.bytes());
+    limit
+}
 
 pub(super) fn start(settings: &Settings) {
     let configured_bytes = settings.rules_memory_mib_max.map(|mib| mib << 20);
     let processes = open_files::rules_processes_max(settings.rules_processes_max);
     let enforce = move || {
-        let limit = memory::limit();
-        let for_clients = limit.unwrap_or(ASSUMED_MEMORY) / CLIENT_MEMORY_DIVISOR;
-        buffers::set_bound(for_clients.try_into().unwrap_or(usize::MAX));
+        let limit = follow_memory_limit();
         let own = || Memory::own().and_then(|it| it.anonymous).unwrap_or(0);
         let bytes = configured_bytes.or_else(|| Some(rules_bytes(limit?, own())));
         serverv2_rules::enforce_budget(Resources { processes, bytes: bytes.unwrap_or(u64::MAX) });

@@ -26,7 +26,6 @@ use tokio::time::sleep;
 
 use super::prepare::Prepared;
 use super::{bounds, rehearsal};
-use crate::app::bodies::BodyBudget;
 use crate::app::rates::RateLimits;
 use crate::app::{App, Components};
 use crate::balance::Balance;
@@ -105,6 +104,7 @@ async fn assemble(
         );
     }
     tokio::spawn(peer_tls.clone().watch());
+    bounds::follow_memory_limit();
     let (cluster, feed) = Cluster::start(NodeConfig {
         tls: Some(peer_tls),
         waiting: Some(readiness.waiting.clone()),
@@ -221,7 +221,6 @@ async fn assemble(
         connections,
         tokens,
         rates,
-        bodies: BodyBudget::default(),
         accounts,
         open_guests,
         mailer: mailer.with_history(history.clone()),

@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 
 use serverv2_battle::host::EndedBattle;
 use serverv2_machine::{Machine, PlayerId, PrivateRoomCode, Records, RoomId, RoomView};
+use serverv2_platform::shares;
 
 /// Time for which a spectator can return to a battle that has ended.
 const KEPT_FOR: Duration = Duration::from_secs(600);
-/// Maximum number of battles, and of bytes in them.
+/// Maximum number of battles.
 const BATTLES_MAX: usize = 1_000;
-const BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// An ended battle, and the private room to which it belongs.
 #[derive(Clone)]
@@ -78,7 +78,7 @@ impl EndedBattles {
             at: Instant::now(),
         });
         let mut bytes: usize = self.entries.iter().map(|it| it.bytes).sum();
-        while self.entries.len() > BATTLES_MAX || bytes > BYTES_MAX {
+        while self.entries.len() > BATTLES_MAX || bytes > shares::ENDED_BATTLES.bytes() {
             let at = self.entries.iter().position(|it| !self.is_awaited(it.room)).unwrap_or(0);
             bytes -= self.entries.remove(at).map_or(bytes, |it| it.bytes);
         }

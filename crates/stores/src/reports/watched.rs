@@ -11,6 +11,7 @@ use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::whole_state;
 use serverv2_battle::replica::Replica;
 use serverv2_machine::RoomId;
+use serverv2_platform::shares;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, spawn_blocking};
 
@@ -18,9 +19,8 @@ use super::rendering::{RenderError, ReplaySource, ReportBody, TEXT_BYTES_MAX, ch
 
 /// Maximum number of concurrent replays.
 const REPLAYS_MAX: usize = 2;
-/// Maximum number of kept battles, and total size of their messages. The one that was shown longest ago is dropped.
+/// Maximum number of kept battles. Beyond that, or their share of the memory, the one that was shown longest ago is dropped.
 const KEPT_MAX: usize = 8;
-const KEPT_BYTES_MAX: usize = 2 * TEXT_BYTES_MAX;
 /// Time for which a battle is kept after it was last shown.
 const KEPT_FOR: Duration = Duration::from_secs(30);
 
@@ -145,7 +145,8 @@ impl WatchedBattles {
         kept.retain(|(other, _)| other.replica.room() != room);
         kept.push_front((watched, Expiry(expiry.abort_handle())));
         while kept.len() > KEPT_MAX
-            || kept.iter().map(|(it, _)| it.messages.lock().bytes).sum::<usize>() > KEPT_BYTES_MAX
+            || kept.iter().map(|(it, _)| it.messages.lock().bytes).sum::<usize>()
+                > shares::WATCHED_BATTLES.bytes()
         {
             kept.pop_back();
         }

@@ -138,7 +138,7 @@ impl Description {
 /// A worker's replays. They run one at a time on a thread of their own, first where a choice waits.
 #[derive(Default)]
 pub(in crate::host) struct RebuildQueue {
-    /// At most one for each room.
+    /// At most one for each room. A job reads its inputs only when it runs, so one that waits is small.
     jobs: Mutex<VecDeque<(RoomId, Job)>>,
     thread: OnceLock<Sender<Job>>,
 }

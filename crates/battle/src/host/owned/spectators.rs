@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::{LogTime, NodeId, NumberedInput, RoomId, WallTime};
+use serverv2_platform::shares;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::ended::EndedBattle;
@@ -25,7 +26,7 @@ pub struct SpectatorFeed {
     pub replica: Replica,
     exchange: Arc<Exchange>,
     engines: Engines,
-    /// Has all inputs so far, because the room may be gone before the delay has passed.
+    /// Has all inputs so far, because the room may be gone before the delay has passed. Their results are shared with it.
     source: Source,
     delay_ms: u64,
     /// The owner that was last asked for the spectators' view, and when.
@@ -39,7 +40,8 @@ pub struct SpectatorFeed {
 }
 
 impl BattleHost {
-    /// Opens a feed that shows a battle with this delay. It may have to load the rules.
+    /// Opens a feed that shows a battle with this delay. It may have to load the rules. There is none for scripted rules
+    /// while this node has no memory for further views.
     pub fn spectate(
         &self,
         room: RoomId,
@@ -49,6 +51,9 @@ impl BattleHost {
         let source =
             Source::read(&self.cluster, room, u32::MAX).or_else(|| Some(ended?.source.clone()));
         let (mut source, now) = (source?, self.cluster.log_time());
+        if source.setup.pack.is_scripted() && shares::VIEWS.is_exceeded() {
+            return None;
+        }
         let due = source.inputs.partition_point(|it| now.ms_since(it.at) >= delay_ms);
         source.checkpoint.take_if(|it| it.after as usize > due);
         let asks_owner = delay_ms == 0 && ended.is_none() && self.exchange.owner_of(room).is_some();

@@ -5,11 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serverv2_machine::RoomId;
+use serverv2_platform::shares;
 
 use crate::engine::owned::TranscriptKey;
-
-/// Maximum total size. The oldest transcript is evicted, and a replica that still needs it runs the step itself.
-const BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// The size that each transcript counts for besides its message.
 const OVERHEAD_BYTES: usize = 192;
@@ -19,6 +17,7 @@ const RETENTION: Duration = Duration::from_secs(30);
 
 type Key = (RoomId, TranscriptKey);
 
+/// Beyond their share of the memory, the oldest is evicted, and a replica that still needs it runs the step itself.
 #[derive(Default)]
 pub(super) struct Transcripts {
     messages: HashMap<Key, Arc<[u8]>>,
@@ -40,9 +39,9 @@ impl Transcripts {
             Some(replaced) => self.bytes -= replaced.len() + OVERHEAD_BYTES,
             None => self.arrivals.push_back((now, key)),
         }
-        let age_max = RETENTION + self.spectator_delay;
+        let (bytes_max, age_max) = (shares::TRANSCRIPTS.bytes(), RETENTION + self.spectator_delay);
         while let Some((_, key)) =
-            self.arrivals.pop_front_if(|(at, _)| self.bytes > BYTES_MAX || now - *at > age_max)
+            self.arrivals.pop_front_if(|(at, _)| self.bytes > bytes_max || now - *at > age_max)
         {
             self.bytes -= self.messages.remove(&key).map_or(0, |it| it.len() + OVERHEAD_BYTES);
         }
@@ -58,7 +57,7 @@ mod tests {
         let key = |number| ("r".repeat(21).parse().unwrap(), TranscriptKey::Step(number));
         let (mut all, now) = (Transcripts::default(), Instant::now());
         let kept = |all: &Transcripts| [1, 2, 3, 4].map(|it| all.get(key(it)).is_some());
-        let third: Arc<[u8]> = vec![0; BYTES_MAX / 3].into();
+        let third: Arc<[u8]> = vec![0; shares::TRANSCRIPTS.bytes() / 3].into();
         for number in [1, 2, 2, 3] {
             all.insert(key(number), third.clone(), now);
         }

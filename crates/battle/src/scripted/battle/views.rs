@@ -33,7 +33,8 @@ pub(super) fn empty_view() -> LazyJson {
     LazyJson::from(&json!({}))
 }
 
-/// Cached views, keyed by [`RulesViewer::name`].
+/// Cached views, keyed by [`RulesViewer::name`]. Each [`LazyJson`] counts towards the node's memory for views, once
+/// however many hold it.
 #[derive(Default)]
 pub(super) struct ViewCache {
     /// Views of the current state.

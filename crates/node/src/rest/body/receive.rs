@@ -3,7 +3,6 @@
 //! All bodies being read share one memory budget. When it is exhausted, the response is a 503 that asks the client to
 //! retry.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -12,13 +11,13 @@ use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode};
 use encoding_rs::{Encoding, UTF_8};
 use http_body_util::BodyExt;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use serverv2_platform::shares::{self, Charge};
+use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::coding::ContentCoding;
 use super::{ApiError, charset, malformed};
-pub use crate::app::bodies::BODIES_KIB_MAX;
 use crate::rest::App;
 
 /// Allowance per body that is not charged to the budget. It exceeds what our clients send, so a few huge bodies cannot
@@ -27,28 +26,17 @@ const ALLOWANCE_BYTES: usize = 4 * 1024;
 /// Timeout for receiving a whole body.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Limits the bodies that are decompressed at once. Each needs a window of up to 16 MiB.
+static DECOMPRESSING: Semaphore = Semaphore::const_new(2);
+
 /// One body's share of the memory budget.
-struct BodyReservation {
-    budget: Arc<Semaphore>,
-    permit: Option<OwnedSemaphorePermit>,
-}
+struct BodyReservation(Charge);
 
 impl BodyReservation {
     /// Grows the reservation to `bytes` in total. It never shrinks.
     fn grow(&mut self, bytes: usize) -> Result<(), ApiError> {
-        let wanted_kib = bytes.saturating_sub(ALLOWANCE_BYTES).div_ceil(1024);
-        let reserved_kib = self.permit.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
-        let Some(more) = wanted_kib.checked_sub(reserved_kib).filter(|more| *more > 0) else {
-            return Ok(());
-        };
-        let more = u32::try_from(more).unwrap_or(u32::MAX);
-        let permit = self.budget.clone().try_acquire_many_owned(more);
-        let permit = permit.map_err(|_| ApiError::unavailable())?;
-        match &mut self.permit {
-            Some(reservation) => reservation.merge(permit),
-            None => self.permit = Some(permit),
-        }
-        Ok(())
+        let fits = self.0.try_grow(bytes.saturating_sub(ALLOWANCE_BYTES));
+        fits.ok_or_else(ApiError::unavailable)
     }
 }
 
@@ -87,7 +75,7 @@ pub(super) struct ReceivedBody {
 pub(super) async fn read(app: &App, request: Request) -> Result<ReceivedBody, ApiError> {
     let (parts, body) = request.into_parts();
     let kind = BodyKind::from_headers(&parts.headers);
-    let mut reservation = BodyReservation { budget: app.bodies.kib.clone(), permit: None };
+    let mut reservation = BodyReservation(shares::BODIES.charge(0));
     if matches!(kind, BodyKind::Other) {
         let (encoding, bytes) = (UTF_8, Vec::new());
         return Ok(ReceivedBody { kind, encoding, bytes, _reservation: reservation });
@@ -150,7 +138,7 @@ async fn decompress(
     mut reservation: BodyReservation,
 ) -> Result<(Vec<u8>, BodyReservation), ApiError> {
     let max = app.settings.body_bytes_max;
-    let permit = app.bodies.decompressing.clone().acquire_owned().await;
+    let permit = DECOMPRESSING.acquire().await;
     let decompressing = spawn_blocking(move || {
         let _permit = permit;
         let bytes = coding
@@ -158,25 +146,4 @@ async fn decompress(
         Ok((bytes, reservation))
     });
     decompressing.await.unwrap_or_else(|_| Err(malformed()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::app::bodies::BodyBudget;
-
-    #[test]
-    fn large_bodies_share_budget_and_small_ones_always_fit() {
-        let BodyBudget { kib: budget, .. } = BodyBudget::default();
-        let reservation = || BodyReservation { budget: budget.clone(), permit: None };
-        let (mut large, mut small) = (reservation(), reservation());
-        for kib in [1, 4, 5, 100_000, BODIES_KIB_MAX + 4] {
-            assert!(large.grow(kib * 1024).is_ok());
-        }
-        assert_eq!(budget.available_permits(), 0);
-        assert!(small.grow(ALLOWANCE_BYTES).is_ok());
-        assert!(small.grow(ALLOWANCE_BYTES + 1).is_err());
-        drop(large);
-        assert!(small.grow(ALLOWANCE_BYTES + 1).is_ok());
-    }
 }

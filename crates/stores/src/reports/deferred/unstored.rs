@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use serverv2_machine::{BattleSetup, MissingReason, RoomId};
+use serverv2_platform::shares;
 
-/// Maximum number of outcomes, and total size of their messages. The one that was read longest ago is evicted.
+/// Maximum number of outcomes. Beyond that, or their share of the memory, the one that was read longest ago is evicted.
 const OUTCOMES_MAX: usize = 256;
-const OUTCOMES_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 #[derive(Debug, PartialEq)]
 pub(super) enum Outcome {
@@ -39,7 +39,7 @@ impl Unstored {
 
     pub(super) fn keep(&mut self, room: RoomId, setup: Arc<BattleSetup>, outcome: Outcome) {
         self.0.push_front((room, setup, outcome));
-        while self.0.len() > OUTCOMES_MAX || self.bytes() > OUTCOMES_BYTES_MAX {
+        while self.0.len() > OUTCOMES_MAX || self.bytes() > shares::UNSTORED_REPORTS.bytes() {
             self.0.pop_back();
         }
     }
