@@ -11,7 +11,7 @@ import { createClient } from 'redis'
 import { Server } from 'socket.io'
 
 import { closeAll, Guest, match, twoPlayers } from './player.mjs'
-import { createGuest, PATIENT, startCluster } from './server.mjs'
+import { createGuest, PATIENT, startCluster, startServer } from './server.mjs'
 import { startRedis, startRelay } from './services.mjs'
 import { until } from './wait.mjs'
 
@@ -187,6 +187,22 @@ test('without the setting nothing passes', async () => {
   } finally {
     await deaf.stop()
   }
+})
+
+test('a guest with a secret id gets bytes as bytes, and that id for their public one', async t => {
+  const server = await startServer({ ...settings(), GUEST_AUTH: '', REDIS_KEY_PREFIX: 'secret:', NODE_INTEROP: 'true', NODE_INTEROP_EVENTS: 'gift' })
+  t.after(() => server.stop())
+  const pair = await twoPlayers([server.url, server.url])
+  await match(pair)
+  const [{ id, publicId, events }] = pair
+  assert.match(id, /^sk_/)
+  const gift = (/** @type {string} */ to) => ['gift', { to, name: publicId, parts: [Buffer.from([1, 2])] }, Buffer.from([3])]
+  const heard = await until('the gift', () => {
+    // The node may not have subscribed yet.
+    emitter.to(publicId).emit('gift', ...gift(publicId).slice(1))
+    return events.find(([name]) => name === 'gift')
+  })
+  assert.deepEqual(heard, gift(id))
 })
 
 test('what JSON has no word for arrives as at a Node server', async () => {

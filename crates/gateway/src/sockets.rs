@@ -3,6 +3,7 @@
 //!
 //! All code that sends to clients builds on this module. It contains no game logic.
 
+pub(crate) mod any_event;
 pub mod correspondence;
 pub(crate) mod counters;
 pub(crate) mod disconnector;

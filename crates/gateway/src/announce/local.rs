@@ -1,14 +1,14 @@
 //! Executes notices on this node's sockets. A single task processes them in arrival order, whichever path they took.
 //!
-//! This code never waits for another node or for Redis. The queue holds at most [`QUEUED_MAX`] notices. Further ones
-//! are dropped and counted, because senders must not block either.
+//! This code never waits for another node or for Redis. The queue holds at most [`QUEUED_MAX`] notices, within their
+//! share of the memory. Further ones are dropped and counted, because senders must not block either.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
-use serde::ser::{Serialize, SerializeTuple, Serializer};
 use serverv2_base::events::Push;
 use serverv2_machine::{NanoId, PlayerId, RoomId};
+use serverv2_platform::shares::{self, Charge};
 use serverv2_raft::{Cluster, NOTICE_BYTES_MAX};
 use serverv2_service::sessions::LocalSessions;
 use serverv2_service::sockets::{DisconnectReason, Socket};
@@ -20,6 +20,7 @@ use super::metrics::{AnnounceMetrics, NoticeOutcome};
 use super::node::{NodeJsBroadcast, Room};
 use super::notice::{Announcement, Notice, NoticeCommand, To};
 use crate::health::LocalCondition;
+use crate::sockets::any_event::AnyEvent;
 use crate::sockets::extended::SessionClosing;
 use crate::sockets::socket::LocalSocket;
 
@@ -41,7 +42,7 @@ pub(super) enum IncomingMessage {
 /// Handle for sending messages to the delivery task.
 #[derive(Clone)]
 pub(super) struct LocalQueue {
-    queue: mpsc::Sender<IncomingMessage>,
+    queue: mpsc::Sender<(IncomingMessage, Charge)>,
     metrics: Arc<AnnounceMetrics>,
 }
 
@@ -53,7 +54,9 @@ impl LocalQueue {
             self.metrics.add(NoticeOutcome::Malformed, 1);
             return false;
         }
-        let accepted = self.queue.try_send(incoming).is_ok();
+        let mut charge = shares::NOTICES.charge(0);
+        let accepted =
+            charge.try_grow(bytes.len()) && self.queue.try_send((incoming, charge)).is_ok();
         if !accepted {
             self.metrics.add(NoticeOutcome::Dropped, 1);
         }
@@ -97,25 +100,6 @@ impl RecentIds {
     }
 }
 
-/// Event arguments, serialised as a tuple so that each is emitted as a separate argument.
-enum EventArguments {
-    Json(serde_json::Value),
-    NodeJs(Vec<rmpv::Value>),
-}
-
-impl Serialize for EventArguments {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Json(value) => (value,).serialize(serializer),
-            Self::NodeJs(values) => {
-                let mut tuple = serializer.serialize_tuple(values.len())?;
-                values.iter().try_for_each(|value| tuple.serialize_element(value))?;
-                tuple.end()
-            }
-        }
-    }
-}
-
 impl LocalDelivery {
     /// Spawns the delivery task. It exits when the last queue handle is dropped.
     pub(super) fn start(self) -> LocalQueue {
@@ -123,7 +107,7 @@ impl LocalDelivery {
         let metrics = self.metrics.clone();
         tokio::spawn(async move {
             let mut recent = RecentIds::default();
-            while let Some(incoming) = receiver.recv().await {
+            while let Some((incoming, _charge)) = receiver.recv().await {
                 match incoming {
                     IncomingMessage::Notice(bytes) => self.notice(&bytes, &mut recent).await,
                     IncomingMessage::NodeJs(bytes) => self.broadcast(&bytes).await,
@@ -159,7 +143,9 @@ impl LocalDelivery {
                 if event == Push::SessionClosing.name() {
                     sockets.retain(|socket| socket.is_extended);
                 }
-                self.emit(sockets, &event, &EventArguments::Json(data)).await;
+                // Every JSON value is one of `MessagePack` too.
+                let data = serde_json::from_value(data).unwrap_or(rmpv::Value::Nil);
+                self.emit(sockets, &event, vec![data]).await;
             }
             NoticeCommand::Disconnect(player) => {
                 let sockets = self.sessions.all().into_iter().map(|(socket, _)| socket);
@@ -203,16 +189,14 @@ impl LocalDelivery {
         let except: HashSet<_> =
             self.in_rooms(&message.except).into_iter().map(|socket| socket.id.clone()).collect();
         sockets.retain(|socket| !except.contains(&socket.id));
-        self.emit(sockets, &message.event, &EventArguments::NodeJs(message.arguments)).await;
+        self.emit(sockets, &message.event, message.arguments).await;
     }
 
-    async fn emit(&self, sockets: Vec<Arc<dyn Socket>>, event: &str, arguments: &EventArguments) {
+    async fn emit(&self, sockets: Vec<Arc<dyn Socket>>, event: &str, arguments: Vec<rmpv::Value>) {
         info!(event, sockets = sockets.len(), "emitting an announcement");
+        let event = Arc::new(AnyEvent::new(event, arguments));
         for batch in sockets.chunks(EMIT_BATCH_SIZE) {
-            batch
-                .iter()
-                .filter_map(LocalSocket::of)
-                .for_each(|socket| socket.announce(event, arguments));
+            batch.iter().filter_map(LocalSocket::of).for_each(|socket| socket.announce(&event));
             yield_now().await;
         }
     }
@@ -282,14 +266,5 @@ mod tests {
         assert!(!queue.push(IncomingMessage::Notice(Vec::new())));
         let counted: Vec<_> = queue.metrics.read().filter(|(_, count)| *count > 0).collect();
         assert_eq!(counted.len(), 2, "{counted:?}");
-    }
-
-    #[test]
-    fn arguments_are_serialised_separately() {
-        let one = EventArguments::Json(serde_json::json!([1, 2]));
-        let two =
-            EventArguments::NodeJs(vec![1.into(), rmpv::Value::Map(vec![("a".into(), 2.into())])]);
-        assert_eq!(serde_json::to_string(&one).unwrap(), "[[1,2]]");
-        assert_eq!(serde_json::to_string(&two).unwrap(), r#"[1,{"a":2}]"#);
     }
 }

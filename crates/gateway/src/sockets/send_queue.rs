@@ -14,8 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use serde::ser::SerializeTuple;
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use serde_json::value::RawValue;
 use serverv2_machine::{PlayerId, SocketId};
 use serverv2_service::sockets::DisconnectReason;
@@ -27,6 +26,7 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info};
 
+use super::any_event::AnyEvent;
 use super::disconnector::Disconnector;
 use super::traffic::{Traffic, UNSENT_MESSAGES_MAX};
 use crate::secret_id::Alias;
@@ -76,37 +76,7 @@ enum QueuedMessage {
 enum Event {
     /// An event with a single argument.
     Single(&'static str, Box<RawValue>),
-    Other(Box<str>, RawArguments),
-}
-
-impl QueuedMessage {
-    /// Returns the length of the packet that the library makes of this, if it makes one.
-    fn packet_length(&self) -> Option<usize> {
-        let of_event = |name: &str, arguments: &[Box<RawValue>]| {
-            let arguments = arguments.iter().map(|it| ",".len() + it.get().len());
-            r#"42[""]"#.len() + name.len() + arguments.sum::<usize>()
-        };
-        match self {
-            Self::Event(Event::Single(name, it)) => Some(of_event(name, std::slice::from_ref(it))),
-            Self::Event(Event::Other(name, arguments)) => Some(of_event(name, &arguments.0)),
-            Self::Ack(pending, answer) => {
-                let digits = pending.ack.id?.checked_ilog10().unwrap_or(0) as usize + 1;
-                Some("43[]".len() + digits + answer.get().len())
-            }
-            Self::Pause => None,
-        }
-    }
-}
-
-/// An event's arguments, serialised as separate values.
-struct RawArguments(Vec<Box<RawValue>>);
-
-impl Serialize for RawArguments {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut tuple = serializer.serialize_tuple(self.0.len())?;
-        self.0.iter().try_for_each(|argument| tuple.serialize_element(argument))?;
-        tuple.end()
-    }
+    Any(Arc<AnyEvent>),
 }
 
 #[derive(Default)]
@@ -200,28 +170,26 @@ impl SendQueue {
         }
     }
 
-    /// Sends an event with a tuple of arguments.
-    pub(super) fn emit_args<T: Serialize>(self: &Arc<Self>, event: &str, arguments: &T) {
-        let Some(json) = self.to_raw_json(arguments) else { return };
-        let mut buffer = self.buffer.lock();
-        let result = self.flush_locked(&mut buffer).and_then(|()| {
-            // Only the library's own serialisation keeps binary data. A byte of that has up to four characters in JSON, and
-            // whatever is counted but never written would count for good.
-            if buffer.paused.is_none() && self.alias.is_none() {
-                let fits = self.traffic.try_queue(json.get().len() / 4);
-                return if fits { self.io.emit(event, arguments) } else { Ok(()) };
-            }
-            let Ok(arguments) = serde_json::from_str(json.get()) else { return Ok(()) };
-            let message = QueuedMessage::Event(Event::Other(event.into(), RawArguments(arguments)));
-            if self.count(&message) { self.enqueue(&mut buffer, message) } else { Ok(()) }
-        });
-        drop(buffer);
-        self.handle_result(result);
+    /// Sends an event with any arguments.
+    pub(super) fn emit_any(self: &Arc<Self>, event: &Arc<AnyEvent>) {
+        let own = self.alias.and_then(|alias| event.to_secret(&alias));
+        self.send(QueuedMessage::Event(Event::Any(own.map_or_else(|| event.clone(), Arc::new))));
     }
 
-    /// Counts a message as unread. After `false`, it must not be sent.
+    /// Counts the packets that the library makes of a message as unread. After `false`, it must not be sent.
     fn count(&self, message: &QueuedMessage) -> bool {
-        message.packet_length().is_none_or(|length| self.traffic.try_queue(length))
+        let count = |length: usize| self.traffic.try_queue(length);
+        match message {
+            QueuedMessage::Event(Event::Single(name, it)) => {
+                count(r#"42["",]"#.len() + name.len() + it.get().len())
+            }
+            QueuedMessage::Event(Event::Any(it)) => it.packet_lengths.iter().copied().all(count),
+            QueuedMessage::Ack(pending, answer) => pending.ack.id.is_none_or(|id| {
+                let digits = id.checked_ilog10().unwrap_or(0) as usize + 1;
+                count("43[]".len() + digits + answer.get().len())
+            }),
+            QueuedMessage::Pause => true,
+        }
     }
 
     /// Sends the ack for an event.
@@ -323,7 +291,7 @@ impl SendQueue {
             }
             (event, Some(paused)) => hold(paused, event),
             (QueuedMessage::Event(Event::Single(name, it)), None) => self.io.emit(name, &it),
-            (QueuedMessage::Event(Event::Other(name, it)), None) => self.io.emit(name, &it),
+            (QueuedMessage::Event(Event::Any(it)), None) => self.io.emit(&it.name, &*it),
         }
     }
 

@@ -6,8 +6,8 @@
 
 use std::any::Any;
 use std::ops::Deref;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -19,6 +19,7 @@ use socketioxide::extract::SocketRef;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
+use super::any_event::AnyEvent;
 use super::disconnector::Disconnector;
 use super::send_queue::SendQueue;
 use super::steps::KnownClocks;
@@ -96,13 +97,15 @@ impl LocalSocket {
         }
     }
 
-    /// Sends a non-game event with a tuple of arguments.
-    pub(crate) fn announce<T: Serialize>(&self, event: &str, arguments: &T) {
-        self.send_queue.emit_args(event, arguments);
+    /// Sends an event outside the game.
+    pub(crate) fn announce(&self, event: &Arc<AnyEvent>) {
+        self.send_queue.emit_any(event);
     }
 
     /// Sends the heartbeat, which has no argument.
     pub(crate) fn ping(&self) {
-        self.send_queue.emit_args(Push::Ping.name(), &[(); 0]);
+        static PING: LazyLock<Arc<AnyEvent>> =
+            LazyLock::new(|| AnyEvent::new(Push::Ping.name(), Vec::new()).into());
+        self.send_queue.emit_any(&PING);
     }
 }
