@@ -40,7 +40,7 @@ impl Service {
         }
     }
 
-    /// A single attempt of `accept_token`. Proposes revocations found in the blacklist to the Raft log.
+    /// A single attempt of `accept_token`.
     async fn try_accept(&self, text: &str) -> Result<Claims, TokenRejection> {
         let claims =
             self.tokens.access(text, random::wall_ms()).or(Err(TokenRejection::Invalid))?;
@@ -49,10 +49,21 @@ impl Service {
             return Err(TokenRejection::Revoked);
         }
         check_still_valid(cluster, claims.token)?;
-        let Some(blacklist) = &self.blacklist else { return Ok(claims) };
+        if self.blacklist.is_none() {
+            return Ok(claims);
+        }
+        if self.is_blacklisted(&claims).await {
+            return Err(TokenRejection::Revoked);
+        }
+        // The blacklist lookup may have been slow, so check again.
+        check_still_valid(cluster, claims.token).map(|()| claims)
+    }
+
+    /// Returns whether another service has revoked a token, and proposes that revocation to the Raft log.
+    pub(crate) async fn is_blacklisted(&self, claims: &Claims) -> bool {
+        let Some(blacklist) = &self.blacklist else { return false };
         if !blacklist.contains(claims.token, &claims.jti).await {
-            // The blacklist lookup may have been slow, so check again.
-            return check_still_valid(cluster, claims.token).map(|()| claims);
+            return false;
         }
         match self.revoke(claims.token, claims.remaining_ms).await {
             Ok(()) => {
@@ -62,7 +73,7 @@ impl Service {
                 log_limited!(warn, error; %error, "failed to commit a token revocation made by another service");
             }
         }
-        Err(TokenRejection::Revoked)
+        true
     }
 }
 

@@ -175,3 +175,14 @@ async fn external_revocation_applies_on_all_nodes_even_without_redis() {
         assert_eq!(refresh(&ann.refresh, node).await.0, 401);
     }
 }
+
+#[tokio::test]
+async fn external_revocation_of_a_refresh_token_ends_its_login() {
+    let redis = Redis::start().await;
+    let server = require_tokens(Options::default()).env("REDIS_URL", redis.url()).start().await;
+    let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
+    revoke(&redis, &ann.refresh);
+    assert_eq!(refresh(&ann.refresh, &server).await.0, 401);
+    assert_eq!(verify(&ann.access, &server).await, 401);
+    assert_eq!(refresh(&bob.refresh, &server).await.0, 200);
+}

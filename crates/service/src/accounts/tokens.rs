@@ -48,7 +48,7 @@ impl Service {
             machine.is_login_ended(records, player, (claims.token, claims.issued_s))
                 || is_link && !is_retry && machine.is_used(records, token, self.cluster.log_time())
         });
-        if is_refused.await?.value {
+        if is_refused.await?.value || self.is_blacklisted(claims).await {
             return Err(AccountError::RefreshTokenInvalid);
         }
         let lifetimes = self.settings.auth.lifetimes();
