@@ -124,7 +124,7 @@ fuzz: ## Fuzz all parsers in parallel for FOR=60 seconds (or 10m, 1h). AREAS="pe
 	bash tests/setup/fuzz.sh $(if $(filter command% environment%,$(origin FOR)),$(FOR),60) $(AREAS)
 
 abuse: ## 200 battles beside 2,000 hostile sockets; fails if honest players are affected. Set ABUSE to change the load.
-	cargo bench --locked --bench abuse -- $(ABUSE)
+	cargo $(if $(SERVERV2_BIN),test --workspace $(FEATURES),bench) --locked --bench abuse -- $(ABUSE)
 
 bench: ## Compare the server with hand-written ones, or with the build AGAINST=…. BENCH=once is shorter.
 	@bash tests/setup/debian.sh

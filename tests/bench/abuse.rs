@@ -6,7 +6,8 @@
 //! settings (which admit all the sockets), and with abuse under a per-address limit. The clients share the host with
 //! the nodes. A last run has one node with large views, and a slow spectator for every ten abusive sockets.
 //!
-//! Where the host allows it, each node runs in a control group with 512 MiB.
+//! Where the host allows it, each node runs in a control group with 512 MiB. With `SERVERV2_BIN`, the clients
+//! are built like the tests, because an optimised build would compile the server too.
 //!
 //! Latencies are printed, together with their ratio to the baseline run. The program exits with code 1 if a
 //! hardware-independent condition fails: there must be no election, no legitimate player disconnected or rejected, no
@@ -33,7 +34,7 @@ use futures::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use harness::cgroup::ControlGroup;
+use harness::cgroup::{ControlGroup, children};
 use harness::cluster::TestCluster;
 use harness::light_player::{LightPlayer, PlayStats, PlayStyle};
 use harness::process::run_to_exit;
@@ -86,7 +87,10 @@ async fn main() -> ExitCode {
 }
 
 fn confine(node: &Server) -> Option<ControlGroup> {
-    ControlGroup::with_memory(GROUP_MIB).inspect(|group| group.add(node.pid()))
+    let group = ControlGroup::with_memory(GROUP_MIB)?;
+    group.add(node.pid());
+    children(node.pid()).into_iter().for_each(|rules| group.add(rules));
+    Some(group)
 }
 
 async fn run(BenchSize { hostile, battles, seconds }: BenchSize, per_address: &str) -> RunResult {
