@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
+import { outOfSight } from '../browser.mjs'
 import { until } from '../wait.mjs'
 import { friends } from './friends.mjs'
 import { inspect, invite, look, openTab, press, result } from './pages.mjs'
@@ -175,7 +176,7 @@ test('"Your games" shows a draw offer until it is answered', async () => {
   await sees(bob, '#games button:not(.asked)', 'Their turn')
 })
 
-test("on a phone held sideways, Bullseye's cards are in view", async () => {
+test("on a phone held sideways, Bullseye's cards and its result are in view", async () => {
   const node = await serve({}, example('bullseye'))
   const ann = await open(`${node.url}/play/`, 'Ann', { width: 664, height: 300 })
   await invite(ann)
@@ -185,11 +186,12 @@ test("on a phone held sideways, Bullseye's cards are in view", async () => {
   }
   const cards = look(ann).locator('.number')
   await cards.first().waitFor()
-  let boxes
-  await until(() => `the cards in view, not at ${JSON.stringify(boxes)}`, async () => {
-    const board = await ann.locator('#board').boundingBox()
-    boxes = await Promise.all((await cards.all()).map(card => card.boundingBox()))
-    return boxes.every(({ x, y, width, height }) => y + height <= board.y + board.height && x + width <= board.x + board.width)
-  })
-  await ann.screenshot({ path: '/tmp/play-side.png' })
+  const isInView = () => cards.evaluateAll(all => all.every(it => it.getBoundingClientRect().bottom <= innerHeight))
+  await until('the cards in view', isInView)
+  for (let round = 1; round <= 5; round += 1) {
+    await look(ann).getByText(`Round ${round} of 5`).waitFor()
+    await look(ann).locator('.number:enabled').first().press('Enter')
+  }
+  await ann.locator('#end').waitFor()
+  assert.deepEqual(await ann.evaluate(outOfSight), [])
 })
