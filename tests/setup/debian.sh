@@ -12,6 +12,7 @@ PATH=$PATH:/usr/sbin
 is_installed() {
     case $1 in
     chromium) command -v "${CHROMIUM:-chromium}" || command -v chromium-browser || command -v google-chrome ;;
+    firefox-esr) command -v firefox-esr || command -v firefox ;;
     # Debian keeps PostgreSQL's own programs out of the path.
     initdb) command -v initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb' ;;
     # Debian ships Python without what a virtual environment needs.
@@ -28,8 +29,8 @@ list_missing() {
 }
 
 required=(cc:build-essential "$@")
-optional=(chromium curl faketime haproxy initdb:postgresql openssl pgbouncer promtool:prometheus psql:postgresql-client
-    python3 redis-server script:bsdutils shellcheck venv:python3-venv)
+optional=(chromium curl faketime firefox-esr haproxy initdb:postgresql openssl pgbouncer promtool:prometheus
+    psql:postgresql-client python3 redis-server script:bsdutils shellcheck venv:python3-venv)
 if [[ ${1:-} == --list ]]; then
     list_missing "${optional[@]}"
     exit
