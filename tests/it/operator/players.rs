@@ -175,7 +175,7 @@ async fn shortening_a_ban_is_reported_and_confirmed_on_a_terminal() {
 async fn control_characters_in_player_text_are_escaped() {
     let server = Server::start().await;
     let (mut ann, bob) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
-    let name = "A\u{202e}forged";
+    let name = "A\u{200f}forged";
     rename(&server, &ann.id, name).await;
     ann.team["name"] = json!(CONTROL_CHARACTERS);
     ann.team["team"][0]["name"] = json!(CONTROL_CHARACTERS);
@@ -199,10 +199,13 @@ async fn control_characters_in_player_text_are_escaped() {
     for command in commands {
         let output = run_cli(&server, command).await;
         let shown = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
-        let is_escaped = shown.contains(r"A\nforged") || shown.contains(r"A\u{202e}forged");
+        let is_escaped = shown.contains(r"A\nforged") || shown.contains(r"A\u{200f}forged");
         assert!(command[0] == "room" || is_escaped, "{command:?}: {shown}");
         assert!(!shown.contains("\nforged"), "{command:?}: {shown}");
-        assert!(!shown.contains(['\r', '\u{1b}', '\u{85}', '\u{202e}', '\u{2028}']), "{shown:?}");
+        assert!(
+            !shown.contains(['\r', '\u{1b}', '\u{85}', '\u{200f}', '\u{202e}', '\u{2028}']),
+            "{shown:?}"
+        );
     }
     assert_eq!(run_json(&server, &["player", "show", ann]).await["playerName"], name);
 }
