@@ -124,17 +124,27 @@ impl BattleHandle {
         value: &str,
         context: &RulesContext<'_>,
     ) -> Result<Option<String>, RulesError> {
+        self.check_value_logged(forms, value, context).map(|(refused, _)| refused)
+    }
+
+    /// Like [`Self::check_value`], but also returns the console output.
+    pub(crate) fn check_value_logged(
+        &mut self,
+        forms: &Forms,
+        value: &str,
+        context: &RulesContext<'_>,
+    ) -> Result<(Option<String>, Vec<String>), RulesError> {
         let bytes_max = self.pool.info().value_bytes;
         if value.len() > bytes_max {
-            return Ok(Some(too_long(bytes_max)));
+            return Ok((Some(too_long(bytes_max)), Vec::new()));
         }
         let Ok(choice) = serde_json::from_str::<&RawValue>(value) else {
-            return Ok(Some("The choice is not valid JSON.".to_owned()));
+            return Ok((Some("The choice is not valid JSON.".to_owned()), Vec::new()));
         };
         let query = FormQuery::Validate { seat: forms.seat, forms: &forms.list, choice };
         let FormReply { refused, log, warnings, .. } = self.query_forms(&query, context)?;
         if context.lazy || warnings.is_empty() {
-            return Ok(refused);
+            return Ok((refused, log));
         }
         Err(RulesError::Thrown { message: warnings.join("\n"), stack: String::new(), log })
     }

@@ -24,6 +24,8 @@ pub struct LocalBattle {
     /// The replies to the start and to each step.
     replies: Vec<RulesReply>,
     mode: Mode,
+    /// The console output of `validate` for the last value that it refused.
+    refusal_log: Vec<String>,
 }
 
 /// What a battle asks of the rules with each step.
@@ -33,8 +35,8 @@ enum Mode {
     Observed,
     /// Nothing, as in a replay.
     Unobserved,
-    /// Only warnings, and each is an error: the workbench stops at mistakes that a cluster would tolerate.
-    Workbench,
+    /// Nothing, but steps are taken as in `Observed`, to which the battle can return.
+    Hurried,
 }
 
 /// Error returned when a step cannot be played.
@@ -66,14 +68,13 @@ pub struct ReplayStop {
 }
 
 impl LocalBattle {
-    /// Starts a battle for the workbench at time `at`. Its replies have no views; see [`Self::views`].
+    /// Starts a battle for the workbench at time `at`.
     pub(crate) fn for_workbench(
         pool: Arc<Pool>,
         players: Vec<Player>,
         seed: [u8; 16],
         at: u64,
     ) -> Result<Self, RulesError> {
-        reject_warnings(&pool.info().warnings, &pool.info().log)?;
         let record = Record {
             format: RECORD_FORMAT,
             rules: pool.version(),
@@ -84,7 +85,12 @@ impl LocalBattle {
             steps: Vec::new(),
             error: None,
         };
-        Self::open(pool, record, Mode::Workbench)
+        Self::open(pool, record, Mode::Observed)
+    }
+
+    /// Sets whether the following replies have views and checks, which take most of a step's time.
+    pub(crate) fn set_observed(&mut self, is_observed: bool) {
+        self.mode = if is_observed { Mode::Observed } else { Mode::Hurried };
     }
 
     /// Starts the battle of a record that has no steps, without views or checks, as in a replay.
@@ -148,32 +154,33 @@ impl LocalBattle {
         battle_handle.set_time_limit(
             battle_handle.time_limit() * u32::try_from(seats.max(2)).unwrap_or(2) / 2,
         );
-        let mut battle = Self { pool, battle_handle, seed, record, replies: Vec::new(), mode };
-        let reply = battle.execute(
-            &RulesCommand::Start { players: &players, rule_set: &rule_set },
-            start,
-            &[],
-        )?;
+        let mut battle = Self {
+            pool,
+            battle_handle,
+            seed,
+            record,
+            replies: Vec::new(),
+            mode,
+            refusal_log: Vec::new(),
+        };
+        let reply = battle
+            .execute(&RulesCommand::Start { players: &players, rule_set: &rule_set }, start)?;
         battle.replies.push(reply);
         Ok(battle)
     }
 
-    /// Calls the rules. `views` are those to compute if the mode does not ask for all.
+    /// Calls the rules.
     fn execute(
         &mut self,
         command: &RulesCommand<'_>,
         StepTime { draw, at }: StepTime,
-        views: &[Viewer],
     ) -> Result<RulesReply, RulesError> {
         let seed = input_seed(&self.seed, draw);
         let (check, lazy) = (self.mode == Mode::Observed, self.mode == Mode::Unobserved);
         let all = Viewer::all(self.record.players.len());
-        let views = if check { &all } else { views };
+        let views = if check { &all[..] } else { &[] };
         let context = Wanted { seed: &seed, now: at, views, state: check, check, lazy };
         let reply = self.battle_handle.execute(command, &context)?;
-        if self.mode == Mode::Workbench {
-            reject_warnings(&reply.warnings, &reply.log)?;
-        }
         if self.is_too_large(&reply) {
             let message = result_codec::too_large();
             return Err(RulesError::Thrown { message, stack: String::new(), log: reply.log });
@@ -192,9 +199,10 @@ impl LocalBattle {
             && result_codec::encode(before, state(reply)).is_none()
     }
 
-    /// Computes the current views. An error does not affect the battle.
-    pub(crate) fn views(&mut self, viewers: &[Viewer]) -> Result<RulesReply, RulesError> {
-        self.execute(&RulesCommand::View, self.last_moment(), viewers)
+    /// Computes the current views, and observes the battle from now on. An error does not affect the battle.
+    pub(crate) fn views(&mut self) -> Result<RulesReply, RulesError> {
+        self.set_observed(true);
+        self.execute(&RulesCommand::View, self.last_moment())
     }
 
     /// Plays a recorded step. After an error in the rules, the record is unchanged, but the battle can only be rewound.
@@ -233,7 +241,7 @@ impl LocalBattle {
             (None, StepAction::Leave(_)) => RulesCommand::Leave { seat, reason },
             (None, _) => RulesCommand::Timeout { seat },
         };
-        let reply = self.execute(&command, step.moment, &[])?;
+        let reply = self.execute(&command, step.moment)?;
         self.replies.push(reply);
         self.record.steps.push(step);
         Ok(())
@@ -274,8 +282,8 @@ impl LocalBattle {
         let forms = Forms::among(seat, offers.filter(is_wanted))?;
         let last = self.last_moment();
         let (seed, lazy) = (input_seed(&self.seed, last.draw), self.mode == Mode::Unobserved);
-        let check = self.mode != Mode::Workbench;
-        let context = Wanted { seed: &seed, now: last.at, views: &[], state: false, check, lazy };
+        let context =
+            Wanted { seed: &seed, now: last.at, views: &[], state: false, check: true, lazy };
         Some(query(&mut self.battle_handle, &forms, &context))
     }
 
@@ -283,7 +291,7 @@ impl LocalBattle {
     fn checked_value(&mut self, seat: usize, value: &Json) -> Result<Box<RawValue>, StepRejection> {
         let not_offered = || StepRejection::NotOffered { seat, choice: value.clone() };
         let raw = to_raw_value(value).map_err(|_| not_offered())?;
-        let has_own_limit = self.mode != Mode::Workbench && !self.pool.info().replicates_state;
+        let has_own_limit = !self.pool.info().replicates_state;
         let checked = self.query_forms(
             seat,
             |_| true,
@@ -292,15 +300,26 @@ impl LocalBattle {
                 rules.warm_up()?;
                 let usual = rules.time_limit();
                 rules.set_time_limit(if has_own_limit { CHECK_MAX } else { usual });
-                let checked = rules.check_value(forms, raw.get(), context);
+                let checked = rules.check_value_logged(forms, raw.get(), context);
                 rules.set_time_limit(usual);
                 checked
             },
         );
         match checked.ok_or_else(not_offered)?? {
-            Some(reason) => Err(StepRejection::Refused(reason)),
-            None => Ok(raw),
+            (Some(reason), log) => {
+                self.refusal_log = log;
+                Err(StepRejection::Refused(reason))
+            }
+            (None, _) => Ok(raw),
         }
+    }
+
+    /// Returns an exception that `validate` has logged for the last value that it refused. The boardgame.io adapter does
+    /// that if a move throws.
+    pub(crate) fn error_behind_refusal(&self) -> Option<RulesError> {
+        let (last, log) = self.refusal_log.split_last()?;
+        let (message, stack) = last.split_once('\n').filter(|_| last.contains("\n    at "))?;
+        Some(RulesError::Thrown { message: message.into(), stack: stack.into(), log: log.to_vec() })
     }
 
     /// See [`BattleHandle::random_value`]. The value is for an optional form, or for another.
@@ -365,12 +384,4 @@ impl LocalBattle {
     pub fn end(&self) -> Option<&BattleResult> {
         self.last().end.as_ref()
     }
-}
-
-fn reject_warnings(warnings: &[String], log: &[String]) -> Result<(), RulesError> {
-    if warnings.is_empty() {
-        return Ok(());
-    }
-    let (message, stack, log) = (warnings.join("\n"), String::new(), log.to_vec());
-    Err(RulesError::Thrown { message, stack, log })
 }

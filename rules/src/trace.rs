@@ -1,5 +1,7 @@
 //! Maps stack traces to the author's source files.
 
+use std::sync::Arc;
+
 use sourcemap::{DecodedMap, SourceMap, decode_data_url, decode_slice};
 
 use crate::bundle::Bundle;
@@ -35,30 +37,30 @@ impl std::fmt::Display for SourcePosition {
 /// Maps positions in a bundle to its original sources.
 pub struct SourceMapper {
     file: String,
-    source: std::sync::Arc<str>,
+    source: Arc<str>,
     map: Option<SourceMap>,
 }
 
 impl Bundle {
     /// Returns a resolver that maps the interpreter's stack traces to the author's source lines.
     pub fn trace(&self) -> SourceMapper {
-        SourceMapper::new(self)
+        SourceMapper::new(self.file.clone(), self.own_source().into(), self.map.as_deref())
     }
 }
 
 impl SourceMapper {
-    fn new(bundle: &Bundle) -> Self {
-        let external = bundle.map.as_ref().and_then(|map| decode_slice(map.as_bytes()).ok());
-        let decoded = external.or_else(|| {
-            let (_, url) = bundle.source.rsplit_once("//# sourceMappingURL=")?;
-            decode_data_url(url.split_whitespace().next()?).ok()
-        });
+    /// A map inside `source` overrides `map`, which a failed build may have left behind.
+    pub(crate) fn new(file: String, source: Arc<str>, map: Option<&str>) -> Self {
+        let inline = source
+            .rsplit_once("//# sourceMappingURL=")
+            .and_then(|(_, url)| decode_data_url(url.split_whitespace().next()?).ok());
+        let decoded = inline.or_else(|| decode_slice(map?.as_bytes()).ok());
         let map = match decoded {
             Some(DecodedMap::Regular(map)) => Some(map),
             Some(DecodedMap::Index(index)) => index.flatten().ok(),
             _ => None,
         };
-        Self { file: bundle.file.clone(), source: bundle.own_source().into(), map }
+        Self { file, source, map }
     }
 
     /// Parses an interpreter stack trace into source positions, innermost first. Frames outside the bundle are omitted.
@@ -103,31 +105,73 @@ impl SourceMapper {
         let named = |index| {
             Some((strip_relative_prefix(map.get_source(index)?), map.get_source_contents(index)?))
         };
-        let is_own = |(file, _): &(&str, &str)| !file.contains("node_modules/");
-        (0..map.get_source_count()).filter_map(named).filter(is_own).collect()
+        (0..map.get_source_count()).filter_map(named).filter(|(file, _)| is_own(file)).collect()
+    }
+
+    /// Returns the innermost frame in the author's own code or, if there is none, the innermost of all.
+    pub(crate) fn own_frame(&self, stack: &str) -> Option<SourcePosition> {
+        let frames = self.frames(stack);
+        frames.iter().find(|frame| is_own(&frame.file)).or_else(|| frames.first()).cloned()
+    }
+
+    /// Returns where the author defines a function, if exactly one line looks like that.
+    pub(crate) fn definition(&self, name: &str) -> Option<SourcePosition> {
+        self.only_line(|line| {
+            let named = ["export ", "async ", "function ", "const "]
+                .iter()
+                .fold(line.trim_start(), |text, word| text.strip_prefix(word).unwrap_or(text));
+            let rest = named.strip_prefix(name)?.trim();
+            let has_body =
+                rest.ends_with('{') || ["=>", "function", ") {"].iter().any(|it| rest.contains(it));
+            (rest.starts_with(['(', ':', '=', '<']) && has_body).then(|| line.len() - named.len())
+        })
+    }
+
+    /// Returns where the author sends a type of message, if exactly one line looks like that.
+    pub(crate) fn sender(&self, kind: &str) -> Option<SourcePosition> {
+        let quoted = ['\'', '"'].map(|quote| format!("{quote}{kind}{quote}"));
+        self.only_line(|line| {
+            line.find("tell(").filter(|_| quoted.iter().any(|it| line.contains(it)))
+        })
+    }
+
+    /// Returns the only position in the author's sources for which `offset_in` has a byte offset into its line.
+    fn only_line(&self, offset_in: impl Fn(&str) -> Option<usize>) -> Option<SourcePosition> {
+        let lines = self.sources().into_iter().flat_map(|(file, text)| {
+            (1..).zip(text.lines()).map(move |(number, line)| (file, number, line))
+        });
+        let mut found = lines.filter_map(|(file, line, text)| {
+            let column = u32::try_from(text[..offset_in(text)?].chars().count() + 1).ok()?;
+            Some(SourcePosition { function: None, file: file.to_owned(), line, column })
+        });
+        found.next().filter(|_| found.next().is_none())
     }
 
     /// Returns the numbered lines around a position, if the bundle includes the source.
     pub fn excerpt(&self, position: &SourcePosition) -> Vec<(u32, String)> {
-        let text = if position.file == self.file {
-            Some(&*self.source)
-        } else {
-            self.map.as_ref().and_then(|map| {
-                let index = (0..map.get_source_count()).find(|index| {
-                    map.get_source(*index).is_some_and(|source| source.ends_with(&position.file))
-                })?;
-                map.get_source_contents(index)
-            })
-        };
+        let original = self.map.as_ref().and_then(|map| {
+            let index = (0..map.get_source_count()).find(|index| {
+                map.get_source(*index).map(strip_relative_prefix) == Some(&position.file)
+            })?;
+            map.get_source_contents(index)
+        });
+        let text = original.or_else(|| (position.file == self.file).then_some(&*self.source));
         let first = position.line.saturating_sub(CONTEXT_LINES).max(1);
         let numbered = (1..).zip(text.unwrap_or_default().lines());
         numbered
             .skip_while(|(number, _)| *number < first)
-            .take_while(|(number, _)| *number <= position.line + CONTEXT_LINES)
+            .take_while(|(number, _)| *number <= position.line.saturating_add(CONTEXT_LINES))
             // Truncate, because a minified bundle is one very long line.
             .map(|(number, line)| (number, line.chars().take(200).collect()))
             .collect()
     }
+}
+
+/// Whether a source file belongs to neither a package nor the boardgame.io adapter.
+fn is_own(file: &str) -> bool {
+    !["node_modules/", "serverv2-boardgame-io/", "web/boardgame-io/"]
+        .iter()
+        .any(|it| file.contains(it))
 }
 
 /// Strips the leading `../` and `./` from a source path.

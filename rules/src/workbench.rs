@@ -4,9 +4,13 @@
 //! When the rules change, the battle is replayed with the new ones, up to the first step that they do not allow. The
 //! remaining steps are kept for the next version of the rules, until the author plays a new step.
 //!
+//! Every step gets the checks of `rules test`. A problem that they find is shown, but does not stop the battle.
+//!
 //! The caller supplies the time: `at` is the time that the rules see, in milliseconds since the Unix epoch.
 
 mod battle;
+mod error;
+mod problems;
 mod rng;
 mod scene;
 mod setup;
@@ -18,15 +22,18 @@ use std::time::{Duration, Instant};
 use serde_json::Value as Json;
 
 use battle::WorkbenchBattle;
+pub use error::{SceneError, SourceLine};
+use problems::Problems;
 use rng::WorkbenchRng;
 pub use scene::{
-    LoadedPack, ReplayStats, Scene, SceneError, SceneMessage, SceneStep, SeatView, SourceLine,
-    StepKind, StepViews, StoppedStep,
+    LoadedPack, ReplayStats, Scene, SceneMessage, SceneStep, SeatView, StepKind, StepViews,
+    StoppedStep,
 };
 use setup::BattleSetup;
 
-use crate::author::BattleFile;
+use crate::author::{BattleFile, check_starts};
 use crate::bundle::{Bundle, SeatCounts};
+use crate::call::RulesError;
 use crate::interpreter::Limits;
 use crate::pool::Pool;
 use crate::record::RulesVersion;
@@ -35,17 +42,28 @@ use crate::runner::Launch;
 /// CPU time limit for loading rules. It is short because the author is waiting.
 const LOAD_TIME_LIMIT: Duration = Duration::from_secs(10);
 
+/// The server's handling of the parts of a pack that this crate cannot read.
+#[derive(Clone, Copy)]
+pub struct PackHooks {
+    /// Reads a bundle's rule sets for [`Pool::with_rule_sets`]. The first one is played.
+    pub rule_sets: fn(&Bundle) -> Vec<Json>,
+    /// Fails if a server would refuse rules that have loaded.
+    pub check: fn(&Arc<Pool>) -> Result<(), RulesError>,
+}
+
 /// The state of the workbench page.
 pub struct Workbench {
     launch: Launch,
     limits: Limits,
-    rule_sets_of: fn(&Bundle) -> Vec<Json>,
+    hooks: PackHooks,
     rng: WorkbenchRng,
     revision: u64,
     /// The battle, played with the last rules that loaded successfully.
     battle: Option<WorkbenchBattle>,
     /// Time taken to load those rules, in milliseconds.
     loaded: u64,
+    /// The problems of those rules in other battles.
+    start_problems: Problems,
     /// The error, if the newest rules failed to load.
     load_error: Option<SceneError>,
     replayed: Option<ReplayStats>,
@@ -60,21 +78,21 @@ impl Workbench {
     /// Starts a battle with these rules. If `bundle` is a read error, the battle starts at the first successful reload.
     pub fn new(
         launch: Launch,
-        bundle: Result<Arc<Bundle>, String>,
+        bundle: Result<Arc<Bundle>, Box<SceneError>>,
         limits: Limits,
         at: u64,
     ) -> Self {
-        Self::with_rule_sets(launch, bundle, limits, at, |_| Vec::new())
+        let hooks = PackHooks { rule_sets: |_| Vec::new(), check: |_| Ok(()) };
+        Self::with_hooks(launch, bundle, limits, at, hooks)
     }
 
-    /// Like [`Self::new`], with a function that reads a bundle's rule sets for [`Pool::with_rule_sets`]. The first one
-    /// is played.
-    pub fn with_rule_sets(
+    /// Like [`Self::new`], for a pack that may have rule sets.
+    pub fn with_hooks(
         launch: Launch,
-        bundle: Result<Arc<Bundle>, String>,
+        bundle: Result<Arc<Bundle>, Box<SceneError>>,
         limits: Limits,
         at: u64,
-        rule_sets_of: fn(&Bundle) -> Vec<Json>,
+        hooks: PackHooks,
     ) -> Self {
         let limits = Limits { load: limits.load.min(LOAD_TIME_LIMIT), ..limits };
         let (rng, revision, loaded) = (WorkbenchRng::default(), 0, 0);
@@ -82,7 +100,8 @@ impl Workbench {
         let mut bench = Self {
             launch,
             limits,
-            rule_sets_of,
+            hooks,
+            start_problems: Problems::default(),
             rng,
             revision,
             battle,
@@ -117,13 +136,24 @@ impl Workbench {
             steps: battle.steps().to_vec(),
             views: battle.views(),
             error: error.or_else(|| battle.error.clone()),
+            problems: self.problems(battle).cloned().collect(),
             stopped: battle.stopped.clone(),
             replayed,
         }
     }
 
+    /// Lists the problems, without one that is the battle's error again.
+    fn problems<'a>(&'a self, battle: &'a WorkbenchBattle) -> impl Iterator<Item = &'a SceneError> {
+        battle.problems.with(&self.start_problems).filter(|problem| {
+            let is_same = |it: &SceneError| {
+                (&it.message, &it.location) == (&problem.message, &problem.location)
+            };
+            !battle.error.as_ref().is_some_and(is_same)
+        })
+    }
+
     /// Replays the battle with new rules. If they cannot be read or loaded, the battle is unchanged.
-    pub fn reload(&mut self, bundle: Result<Arc<Bundle>, String>, at: u64) -> Scene {
+    pub fn reload(&mut self, bundle: Result<Arc<Bundle>, Box<SceneError>>, at: u64) -> Scene {
         let is_unchanged =
             |bundle| self.battle.as_ref().is_some_and(|battle| battle.is_healthy_with(bundle));
         if bundle.as_ref().is_ok_and(is_unchanged) {
@@ -136,11 +166,12 @@ impl Workbench {
         }
         let bundle = match bundle {
             Ok(bundle) => bundle,
-            Err(error) => return self.fail_load(SceneError::from_message(error, None)),
+            Err(error) => return self.fail_load(*error),
         };
         let started = Instant::now();
-        let (launch, rule_sets) = (self.launch.clone(), (self.rule_sets_of)(&bundle));
-        let pool = match Pool::with_rule_sets(launch, bundle.clone(), self.limits, rule_sets) {
+        let (launch, rule_sets) = (self.launch.clone(), (self.hooks.rule_sets)(&bundle));
+        let pool = Pool::with_rule_sets(launch, bundle.clone(), self.limits, rule_sets);
+        let pool = match pool.and_then(|pool| (self.hooks.check)(&pool).map(|()| pool)) {
             Ok(pool) => pool,
             Err(error) => {
                 return self.fail_load(SceneError::from_rules_error(error, &bundle, None));
@@ -148,6 +179,8 @@ impl Workbench {
         };
         self.load_error = None;
         self.loaded = ms_since(started);
+        self.start_problems = Problems::default();
+        self.start_problems.add(check_starts(&pool), &bundle);
         let Some(previous) = self.battle.take() else {
             let setup = BattleSetup::new(
                 &pool,
@@ -213,8 +246,18 @@ impl Workbench {
         self.act(|battle, _| battle.undo(step))
     }
 
-    /// Returns the battle as a file. Its outcome comes from a new interpreter, as in `rules test`.
-    pub fn recording(&self) -> Result<BattleFile, WorkbenchError> {
+    /// Returns the battle as a file, unless `rules test` would fail. Its outcome comes from a new interpreter, as it does
+    /// there.
+    pub fn recording(&mut self) -> Result<BattleFile, WorkbenchError> {
+        self.battle.as_mut().ok_or(NO_RULES)?.complete_checks();
+        let Scene { error, problems, .. } = self.scene();
+        if let Some(SceneError { message, .. }) = error.iter().chain(&problems).next() {
+            self.changed(None);
+            return Err(format!(
+                "The battle was not saved, because `rules test` would fail: {message}"
+            )
+            .into());
+        }
         let battle = self.battle.as_ref().ok_or(NO_RULES)?;
         let record =
             battle.record().filter(|it| !it.steps.is_empty()).ok_or("Play a move first.")?;

@@ -121,11 +121,11 @@ fn members_that_only_resemble_an_export_are_no_mistake() {
 }
 
 #[test]
-fn workbench_stops_at_mistakes_tolerated_by_cluster() {
+fn workbench_shows_mistakes_tolerated_by_cluster() {
     for members in ["veiw: () => 1", "view: () => new Map()"] {
         let bench =
             Workbench::new(Launch::Thread, Ok(bundle(&counting(members))), Limits::default(), 0);
-        assert!(bench.scene().error.is_some(), "{members}");
+        assert!(!bench.scene().problems.is_empty(), "{members}");
     }
 }
 

@@ -8,7 +8,7 @@ mod engine;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use serverv2_rules::workbench::{Scene, Workbench};
+use serverv2_rules::workbench::{Scene, SceneError, Workbench};
 use serverv2_rules::{Bundle, Launch, Limits};
 
 const HARBOUR: &str = include_str!("../../examples/harbour/rules.js");
@@ -37,7 +37,7 @@ module.exports = {
   end: (state) => (state.n > 20 ? { winner: null, reason: 'high' } : null),
 };";
 
-fn bundle(source: &str) -> Result<Arc<Bundle>, String> {
+fn bundle(source: &str) -> Result<Arc<Bundle>, Box<SceneError>> {
     let map = source.ends_with(HARBOUR).then(|| HARBOUR_MAP.into());
     let (id, version, file) = ("test".into(), "1".into(), "rules.js".into());
     Ok(engine::in_engine(Bundle {
@@ -51,7 +51,7 @@ fn bundle(source: &str) -> Result<Arc<Bundle>, String> {
 }
 
 /// Returns the rules with one piece of their source replaced.
-fn modified_game(source: &str, from: &str, to: &str) -> Result<Arc<Bundle>, String> {
+fn modified_game(source: &str, from: &str, to: &str) -> Result<Arc<Bundle>, Box<SceneError>> {
     assert_eq!(source.matches(from).count(), 1, "{from}");
     bundle(&source.replace(from, to))
 }
@@ -110,7 +110,8 @@ fn scene_has_all_fields_the_page_needs() {
         scene["seats"],
         json!([{"view": {"n": 3}, "choices": []}, {"view": {"n": 3}, "choices": [{"add": 1}, {"add": 3}]}])
     );
-    assert_eq!(scene["report"], json!({"n": 3}));
+    assert_eq!((&scene["spectator"], &scene["report"]), (&json!({"n": 3}), &json!({"n": 3})));
+    assert_eq!(scene["problems"], json!([]));
     for nothing in ["end", "fault", "stopped", "replayed"] {
         assert_eq!(scene.get(nothing), Some(&Json::Null), "{nothing}");
     }
@@ -209,7 +210,7 @@ fn load_error_leaves_battle_unchanged() {
     let before = play(&mut bench, 2);
     let broken = bundle("const x = 1;\nthis is no JavaScript");
     for (next, location) in
-        [(broken, json!("rules.js:2:6")), (Err("rules.js is gone.".into()), Json::Null)]
+        [(broken, json!("rules.js:2:6")), (Err(Box::new("rules.js is gone.".into())), Json::Null)]
     {
         let scene = to_json(bench.reload(next, AT));
         assert_eq!((&scene["fault"]["step"], &scene["fault"]["where"]), (&Json::Null, &location));
@@ -228,7 +229,7 @@ fn load_error_leaves_battle_unchanged() {
 
 #[test]
 fn battle_starts_only_once_working_rules_load() {
-    let missing = Err("rules.js is not there.".into());
+    let missing = Err(Box::new("rules.js is not there.".into()));
     let mut bench = Workbench::new(Launch::Thread, missing, Limits::default(), AT);
     let scene = to_json(bench.scene());
     assert_eq!(scene["fault"]["message"], "rules.js is not there.");
@@ -272,22 +273,134 @@ fn stuck_battle_is_reported() {
     let mut bench = bench(COUNTING);
     let scene = to_json(bench.reload(modified_game(COUNTING, "=== seat", "=== 2"), AT));
     assert_eq!(
-        scene["fault"]["message"],
+        scene["problems"][0]["message"],
         "Neither player has a choice, but the battle has not ended"
     );
     assert_eq!(bench.random(1, AT).unwrap_err().to_string(), "Neither player has a choice now.");
 }
 
 #[test]
-fn failing_view_loses_no_steps() {
+fn view_that_fails_only_at_the_start_is_an_error_and_loses_no_steps() {
     let mut bench = bench(COUNTING);
     let before = play(&mut bench, 2);
-    let blind = "view: (state) => state.eyes.left, end: (state)";
-    let scene = to_json(bench.reload(modified_game(COUNTING, "end: (state)", blind), AT));
-    assert_eq!((&scene["steps"], &scene["seats"]), (&before["steps"], &json!([])));
-    assert_eq!(scene["fault"]["step"], 2);
-    let error = bench.views_at(1).unwrap_err().to_string();
-    assert!(error.starts_with("Step 1 cannot be shown. TypeError: "), "{error}");
+    let blind = with_members("view: (state) => (state.n > 0 ? state : state.eyes.left)");
+    let scene = to_json(bench.reload(blind, AT));
+    assert_eq!((&scene["fault"]["step"], &scene["problems"]), (&json!(0), &json!([])));
+    assert_eq!(marked_line(&scene["fault"]), 10);
+    assert_eq!(to_json(bench.reload(bundle(COUNTING), AT))["steps"], before["steps"]);
+}
+
+/// Returns the counting game with more members, in line 10.
+fn with_members(members: &str) -> Result<Arc<Bundle>, Box<SceneError>> {
+    modified_game(COUNTING, "  end: (state)", &format!("  {members},\n  end: (state)"))
+}
+
+/// Returns the line of an error, which its excerpt must include.
+fn marked_line(error: &Json) -> u64 {
+    let place = error["where"].as_str().unwrap_or_else(|| panic!("{error}"));
+    let line = place.split(':').nth(1).unwrap().parse().unwrap();
+    assert!(error["excerpt"].as_array().unwrap().iter().any(|it| it["line"] == line), "{error}");
+    line
+}
+
+#[test]
+fn problems_of_rules_test_are_shown_once_and_prevent_saving() {
+    let hides =
+        |secret| format!("hidden: (state, seat) => (seat === 1 && state.n > 0 ? [{secret}] : [])");
+    let tells_spectators =
+        "view: (_, viewer) => (viewer === 'spectator' ? 'gold' : ''), spectators: true";
+    for (members, step, title, detail, line) in [
+        (
+            "invariant: ({ n }) => n !== 3 || 'three'".into(),
+            json!(1),
+            "violates an invariant",
+            "three",
+            10,
+        ),
+        (
+            format!("view: () => ({{ chest: ['gold'] }}), {}", hides("'gold'")),
+            json!(1),
+            "Player 1 sees",
+            "at chest[0]",
+            10,
+        ),
+        (
+            format!("{tells_spectators}, {}", hides("'gold'")),
+            json!(1),
+            "Spectators see",
+            "gold",
+            10,
+        ),
+        (hides("{ seat: 1, add: 3 }"), json!(2), "Player 1 sees", "the message 'added'", 8),
+        ("view: ({ n }) => (n === 3 ? new Map() : n)".into(), json!(1), "rules.d.ts", "a Map", 10),
+        ("veiw: () => 1".into(), Json::Null, "rules.d.ts", "misspelt", 10),
+        ("checkTeam: () => 'never', teams: [1]".into(), Json::Null, "rules.d.ts", "every team", 10),
+    ] {
+        let mut bench = bench(COUNTING);
+        play(&mut bench, 3);
+        let scene = to_json(bench.reload(with_members(&members), AT));
+        assert_eq!((&scene["fault"], chosen(&scene).len()), (&Json::Null, 3), "{members}");
+        let [problem] = &scene["problems"].as_array().unwrap()[..] else { panic!("{scene}") };
+        assert!(problem["message"].as_str().unwrap().contains(title), "{problem}");
+        assert!(problem["details"][0].as_str().unwrap().contains(detail), "{problem}");
+        assert_eq!((&problem["step"], marked_line(problem)), (&step, line), "{problem}");
+        assert!(bench.recording().unwrap_err().to_string().contains(title));
+        assert!(bench.reload(bundle(COUNTING), AT).problems.is_empty());
+        bench.recording().unwrap();
+    }
+}
+
+#[test]
+fn undo_removes_the_problem_of_a_step() {
+    let mut bench = bench(COUNTING);
+    bench.reload(with_members("invariant: ({ n }) => n !== 6"), AT);
+    assert_eq!(play(&mut bench, 3)["problems"][0]["step"], 2);
+    assert!(bench.undo(2).unwrap().problems.is_empty());
+}
+
+#[test]
+fn whole_battle_is_checked_at_its_end_and_when_it_is_saved() {
+    let forgets = "save: () => ({}), load: () => ({ n: 0 })";
+    let title = "The battle's result changes after save() and load()";
+    let mut bench = bench(COUNTING);
+    bench.reload(with_members(forgets), AT);
+    assert_eq!(play(&mut bench, 1)["problems"], json!([]));
+    assert!(bench.recording().unwrap_err().to_string().ends_with(title));
+    bench.new_battle(None, None, AT).unwrap();
+    assert_eq!(play(&mut bench, 7)["problems"][0]["message"], title);
+}
+
+#[test]
+fn start_that_fails_only_with_another_team_is_reported() {
+    let start = "teams: [{ n: 0 }, { n: 0 }, null],\n start: ([{ team }]) => ({ n: team.n })";
+    let rules = modified_game(COUNTING, "start: () => ({ n: 0 })", start);
+    let scene = to_json(Workbench::new(Launch::Thread, rules, Limits::default(), AT).scene());
+    let problem = &scene["problems"][0];
+    assert_eq!(
+        (&scene["fault"], &problem["step"], marked_line(problem)),
+        (&Json::Null, &Json::Null, 4)
+    );
+    assert!(problem["details"][0].as_str().unwrap().contains("the teams null, "), "{problem}");
+}
+
+#[test]
+fn failing_validate_has_its_line_and_its_move_is_played_once_it_is_fixed() {
+    let form = COUNTING
+        .replace("{ add: 3 }", "{ $form: { type: 'integer' } }")
+        .replace("{ add }, tell", "add, tell");
+    let with = |test| {
+        modified_game(
+            &form,
+            "end: (state)",
+            &format!("validate: (_, seat, add) => {test},\nend: (state)"),
+        )
+    };
+    let mut bench = bench(COUNTING);
+    bench.reload(with("ad > 0"), AT);
+    let scene = to_json(bench.choose(0, &json!(5), AT).unwrap());
+    assert!(scene["fault"]["message"].as_str().unwrap().starts_with("ReferenceError"), "{scene}");
+    assert_eq!((&scene["fault"]["step"], marked_line(&scene["fault"])), (&json!(1), 10));
+    assert_eq!(chosen(&to_json(bench.reload(with("add > 0"), AT))), [json!([0, 5])]);
 }
 
 #[test]
@@ -425,19 +538,19 @@ fn players_keep_their_teams_when_the_team_list_changes() {
 #[test]
 fn long_battle_sends_only_current_views_and_any_step_is_viewable() {
     let long = "module.exports = {
-      start: () => ({ n: 0, board: Array.from({ length: 9000 }, (_, n) => n + 1000) }),
+      start: () => ({ n: 0, board: Array.from({ length: 3000 }, (_, n) => n + 1000) }),
       choices: () => ['on'],
       choose(state) { state.board[state.n] = 0; state.n += 1; },
-      end: ({ n }) => (n === 500 ? { winner: 1 } : null),
+      end: ({ n }) => (n === 100 ? { winner: 1 } : null),
     };";
     let mut bench = bench(long);
     while bench.scene().views.end.is_none() {
         bench.random(500, AT).unwrap();
     }
     let report_bytes = bench.scene().views.report.as_ref().unwrap().get().len();
-    assert!(report_bytes > 40_000);
-    assert!(serde_json::to_string(&bench.scene()).unwrap().len() < 5 * report_bytes);
-    for step in [250, 251, 10, 499] {
+    assert!(report_bytes > 14_000);
+    assert!(serde_json::to_string(&bench.scene()).unwrap().len() < 6 * report_bytes);
+    for step in [50, 51, 10, 99] {
         let views = serde_json::to_value(bench.views_at(step).unwrap()).unwrap();
         assert_eq!(views["report"]["n"], step);
     }

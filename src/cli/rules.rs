@@ -171,7 +171,7 @@ fn path<'a>(flags: &'a ArgMatches, name: &str) -> &'a Path {
 /// Loads the rules in the given directory.
 fn load(dir: &Path) -> Result<Arc<Pool>, RulesCommandError> {
     let bundle = match pack::read(dir) {
-        Ok(Some(bundle)) => Arc::new(bundle),
+        Ok(Some(bundle)) => author::with_sources(&bundle, dir),
         Ok(None) => {
             let file = dir.join("pack.json");
             return Err(RulesCommandError::BadInput(format!(

@@ -12,6 +12,8 @@ const DRAWN_MS = 100
 /** How long a first drawing waits for the frame to be shown and sized, and how often it asks the page for that size. */
 const [SIZED_MS_MAX, SIZE_POLL_MS] = [2_000, 20]
 const SCROLL_BAR_PX = 20
+/** The page cuts a longer error, which would lose its place. */
+const MESSAGE_CHARS_MAX = 450
 
 /** The most elements that a look may have around a library's mount point, and still be blank. */
 const WRAPPERS_MAX = 3
@@ -89,10 +91,13 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
     if (error !== reported) port.postMessage({ type: 'error', error })
     reported = error
   }
+  // Bundlers resolve assets against the module's URL, which is a `data:` URL. Line numbers stay as they are.
+  const prefix = `import.meta.url = ${JSON.stringify(new URL('look.js', location.href))};`
   // The browser logs the error.
   const fail = (/** @type {any} */ error, isFatal = false) => {
-    const where = /look\.js:\d+/.exec(error?.stack ?? '')
-    if (isFatal || !failure.isFatal) failure = { text: `${error}${where ? ` (${where[0]})` : ''}`, isFatal }
+    const [, line, column] = /look\.js:(\d+):(\d+)/.exec(error?.stack ?? '') ?? []
+    const where = line ? ` (look.js:${line}:${Number(column) - (line === '1' ? prefix.length : 0)})` : ''
+    if (isFatal || !failure.isFatal) failure = { text: `${error}`.slice(0, MESSAGE_CHARS_MAX) + where, isFatal }
     port.postMessage({ type: 'warning', warning: failure.text })
     setTimeout(judge, isFatal ? 0 : DRAWN_MS)
   }
@@ -136,9 +141,7 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
   /** @type {any} */
   let look
   try {
-    // Bundlers resolve assets against the module's URL, which is a `data:` URL. Line numbers stay as they are.
-    const url = JSON.stringify(new URL('look.js', location.href))
-    look = await load(`import.meta.url = ${url};${code.replace(/^\uFEFF?#!/, '//')}`, 'look.js')
+    look = await load(prefix + code.replace(/^\uFEFF?#!/, '//'), 'look.js')
     if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
     document.head.append(
       h('style', null, look.theme === false ? BLANK : [theme, BASE]),

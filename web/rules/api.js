@@ -10,7 +10,7 @@ export class Refusal extends Error {}
  * Asks, or with a `body` tells. Throws a `Refusal`, or another error when there is no answer.
  * @param {string} path below `api/`
  * @param {{body?: unknown, signal?: AbortSignal}} [options]
- * @returns {Promise<import('./types.js').Scene>} for a `moment` only its Sight
+ * @returns {Promise<import('./types.js').Scene>} for a `moment` only its Sight, and for a `look-fault` only its `fault`
  */
 export async function ask(path, { body, signal } = {}) {
   const deadline = AbortSignal.timeout(DEADLINE_MS)

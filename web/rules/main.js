@@ -8,15 +8,15 @@ import { printed, tellStep, timeline } from './history.js'
 import { label, same, short } from '../web/game/json.js'
 import { drawLooks } from './looks.js'
 import { asked, offered, player } from './seat.js'
-import { allSeats, app, outcomeOf, comparison, forgetFilters, missing, movesAt, nameOf, shownStep, take } from './state.js'
-import { tree, trees } from '../web/game/tree.js'
+import { allSeats, app, outcomeOf, comparison, forgetFilters, missing, momentOf, movesAt, nameOf, shownStep, take } from './state.js'
+import { onlookers } from './spectator.js'
+import { trees } from '../web/game/tree.js'
 import { wrong } from './wrong.js'
 
 /** @import { Json, Scene, Seat, Step } from './types.js' */
 /** @import { Dropped } from './state.js' */
 
 const RETRY_MS = 700
-const REPORT_KEY = 'rules.report'
 
 /** @param {string} id */
 const place = id => /** @type {HTMLElement} */ (document.getElementById(id))
@@ -162,6 +162,8 @@ const playToEnd = () =>
         before = app.scene?.steps.length ?? 0
         await tell('random', { steps: 1000 })
         redraw()
+        // Another random move would replace the one that has failed.
+        if (typeof app.scene?.fault?.step === 'number') break
       }
     } finally {
       app.running = false
@@ -173,7 +175,8 @@ let saved = { file: '', number: -1 }
 
 const save = () =>
   act(async () => {
-    const { file } = /** @type {any} */ (await ask('save', { body: {} }))
+    // Its checks may find a problem, and the scene with that must not replace the refusal.
+    const { file } = /** @type {any} */ (await ask('save', { body: {} }).finally(async () => take(await ask('scene'))))
     saved = { file, number: app.scene?.number ?? -1 }
   })
 
@@ -196,9 +199,9 @@ async function recall(step) {
   const scene = /** @type {Scene} */ (app.scene)
   app.requested.set(step, null)
   try {
-    const { seats, report, end } = await ask(`moment?step=${step}`)
+    const sight = await ask(`moment?step=${step}`)
     // Else something has happened, and it may be another battle.
-    if (app.scene?.number === scene.number) app.moments[step] = { digest: scene.pack.digest, seats, report, end }
+    if (app.scene?.number === scene.number) app.moments[step] = momentOf(sight, scene.pack.digest)
   } catch (error) {
     if (!(error instanceof Refusal)) {
       // Whoever follows the battle notices it, too, and draws again when there is an answer.
@@ -231,7 +234,7 @@ const button = (word, onclick, { key, look = '', off = false } = {}) =>
   )
 
 /** @param {Scene} scene */
-function bar({ pack, seed, seatCounts, teams, players, end, replayed }) {
+function bar({ pack, seed, seatCounts, teams, players, end, replayed, fault, problems }) {
   const off = isOver()
   const counts = seatCounts ? Array.from({ length: seatCounts.max + 1 }, (_, count) => count).slice(seatCounts.min) : []
   /** @param {{target: HTMLFormElement, preventDefault: () => void}} event */
@@ -242,7 +245,9 @@ function bar({ pack, seed, seatCounts, teams, players, end, replayed }) {
   const reloaded =
     saved.number === app.scene?.number
       ? `Saved to ${saved.file}`
-      : app.reloaded &&
+      : !fault &&
+        problems.length === 0 &&
+        app.reloaded &&
         `Reloaded at ${clock(app.reloaded)}${replayed && replayed.steps > 1 ? `, ${count(replayed.steps - 1, 'step')} replayed in ${span(replayed.ms)}` : ''}`
   return [
     h(
@@ -347,11 +352,6 @@ function battle() {
   const lines = printed()
   const before = comparison().moment
   const why = moment ? null : app.requested.get(step)
-  const isOpen = localStorage.getItem(REPORT_KEY) !== 'folded'
-  const fold = () => {
-    localStorage.setItem(REPORT_KEY, isOpen ? 'folded' : '')
-    redraw()
-  }
   return [
     h('nav', { key: 'history', 'aria-label': 'Steps' }, timeline(look), where()),
     lines.length > 0 &&
@@ -363,26 +363,21 @@ function battle() {
         { key: 'seats', id: 'seats' },
         allSeats().map(seat => player(seat, { choose, timeout })),
       ),
-    moment &&
-      h(
-        'section',
-        { key: 'report', id: 'report', class: 'card' },
-        h('h2', null, h('button', { type: 'button', class: 'fold', 'aria-expanded': String(isOpen), onclick: fold }, 'Report view')),
-        isOpen && tree('report', moment.report, before ? before.report : moment.report),
-      ),
+    moment && onlookers(moment, before ?? moment),
   ]
 }
 
 function redraw() {
   const { scene, lost } = app
-  show(place('wrong'), wrong())
+  show(place('wrong'), wrong(look))
   show(place('bar'), scene && bar(scene))
   show(place('main'), scene && scene.steps.length > 0 && battle())
   drawLooks(choose)
   place('main').classList.toggle('old', lost !== null)
   const name = scene?.pack?.id ?? 'Rules'
+  const fault = scene?.fault ?? scene?.problems[0]
   if (lost !== null) sign(`No response – ${name}`, 'bad')
-  else if (scene?.fault) sign(`${short(scene.fault.message, 60)} – ${name}`, 'bad')
+  else if (fault) sign(`${short(fault.message, 60)} – ${name}`, 'bad')
   else sign(name, 'good')
   if (!scene) return
   missing().forEach(recall)

@@ -43,6 +43,7 @@ export function player(seat, act) {
       'header',
       null,
       h('h2', { id: `name-${seat}` }, nameOf(seat)),
+      h('span', { class: 'soft small' }, `player ${seat}`),
       h('span', { class: 'stand' }, stand(seat)),
       isAsked &&
         app.at === null &&
@@ -168,8 +169,8 @@ function filter(seat, all, found, choose) {
   )
 }
 
-/** What this player was told: the newest step first, and in each step what came first. @param {Seat} seat */
-function messages(seat) {
+/** What this viewer was told: the newest step first, and in each step what came first. @param {Seat | 'spectator'} seat */
+export function messages(seat) {
   const shown = shownStep()
   const steps = (app.scene?.steps ?? [])
     .slice(0, shown + 1)

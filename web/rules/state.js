@@ -90,10 +90,13 @@ export function forgetFilters() {
 /** @param {Step} one @param {Step} other */
 const isSame = (one, other) => one.kind === other.kind && one.seat === other.seat && same(one.choice ?? null, other.choice ?? null)
 
+/** @param {Sight} sight @param {string} digest @returns {Moment} */
+export const momentOf = ({ seats, spectator, withheld, report, end }, digest) => ({ digest, seats, spectator, withheld, report, end })
+
 /** Takes what the server says; moments that are not of this battle are forgotten. @param {Scene} scene */
 export function take(scene) {
   const before = app.scene
-  const { steps, seats, report, end, pack } = scene
+  const { steps, seats, pack } = scene
   const isOther = before?.seed !== scene.seed || !same(before.players, scene.players)
   if (isOther) app.dropped = null
   let kept = 0
@@ -110,7 +113,7 @@ export function take(scene) {
   }
   // What could not be shown may be there now.
   if (isOther || scene.number !== before.number) app.requested.clear()
-  if (last >= 0 && seats.length > 0) app.moments[last] = { digest: pack.digest, seats, report, end }
+  if (last >= 0 && seats.length > 0) app.moments[last] = momentOf(scene, pack.digest)
   else app.requested.set(last, null)
   app.scene = scene
 }
@@ -121,6 +124,9 @@ export function missing() {
   return [shown, shown - 1].filter(step => step >= 0 && !app.requested.has(step) && app.moments[step]?.digest !== app.scene?.pack.digest)
 }
 
+/** @param {Sight} sight */
+const viewsOf = ({ seats, spectator, report }) => [report, spectator, ...seats.map(({ view }) => view)]
+
 /**
  * What the shown moment is compared with: the one before, or itself before the rules changed.
  * @returns {{moment: Moment | undefined, by: 'rules' | 'step'}}
@@ -129,12 +135,7 @@ export function comparison() {
   const step = shownStep()
   const now = app.moments[step]
   const { former } = app
-  if (
-    former &&
-    now &&
-    app.at === null &&
-    !(same(former.report, now.report) && former.seats.every((seen, seat) => same(seen.view, now.seats[seat].view)))
-  ) {
+  if (former && now && app.at === null && !same(viewsOf(former), viewsOf(now))) {
     return { moment: former, by: 'rules' }
   }
   return { moment: app.moments[step - 1], by: 'step' }

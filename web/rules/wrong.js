@@ -5,7 +5,8 @@ import { app, choiceLabel, nameOf } from './state.js'
 
 /** @import { Fault } from './types.js' */
 
-export function wrong() {
+/** @param {(step: number) => void} look Shows a step. */
+export function wrong(look) {
   const { scene, lost, refused } = app
   const stopped = scene?.stopped
   return [
@@ -16,7 +17,9 @@ export function wrong() {
         h('h2', null, 'The server is not responding'),
         h('p', null, `${lost} This page resumes automatically when the server responds.`),
       ),
-    scene?.fault && fault(scene.fault),
+    refused !== null && h('div', { class: 'notice card warn' }, h('p', null, refused)),
+    scene?.fault && h('div', { id: 'fault', class: 'notice card bad' }, explained(failure(scene.fault), scene.fault)),
+    scene?.problems.map(found => problem(found, look)),
     stopped &&
       h(
         'div',
@@ -31,19 +34,31 @@ export function wrong() {
         ),
         h('p', { class: 'soft' }, stopped.why),
       ),
-    refused !== null && h('div', { class: 'notice card warn' }, h('p', null, refused)),
   ]
 }
 
 /** @param {Fault} fault */
-function fault({ message, where, stack, excerpt, step }) {
-  const [, line, column] = /:(\d+)(?::(\d+))?$/.exec(where ?? '') ?? []
-  const when = step === null ? 'The rules can’t be loaded' : step === 0 ? 'The battle can’t start' : `Step ${step} failed`
+const failure = ({ step }) => (step === null ? 'The rules can’t be loaded' : step === 0 ? 'The battle can’t start' : `Step ${step} failed`)
+
+/** Something that `rules test` would report. @param {Fault} found @param {(step: number) => void} look */
+function problem(found, look) {
+  const { step } = found
+  const when = step === null ? '' : step === 0 ? ' at the start' : ` at step ${step}`
   return h(
     'div',
-    { id: 'fault', class: 'notice card bad' },
+    { class: 'problem notice card bad' },
+    explained(`“rules test” would fail${when}`, found),
+    step !== null && h('button', { type: 'button', class: 'quiet', onclick: () => look(step) }, 'Show that step'),
+  )
+}
+
+/** An error with its place in the source. @param {string} when @param {Pick<Fault, 'message'> & Partial<Fault>} fault */
+export function explained(when, { message, details = [], where, stack = [], excerpt }) {
+  const [, line, column] = /:(\d+)(?::(\d+))?$/.exec(where ?? '') ?? []
+  return [
     h('p', { class: 'small' }, when, where && [': ', h('code', null, where)]),
     h('h2', null, message),
+    details.length > 0 && h('pre', { class: 'details' }, details.join('\n')),
     excerpt &&
       h(
         'pre',
@@ -58,7 +73,7 @@ function fault({ message, where, stack, excerpt, step }) {
         ),
       ),
     stack.length > 1 && h('details', null, h('summary', null, 'Stack trace'), h('pre', null, stack.join('\n'))),
-  )
+  ]
 }
 
 /** A line in which the word at this column is marked. @param {string} text @param {number} column */

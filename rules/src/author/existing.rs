@@ -11,6 +11,13 @@ use super::template::{
 };
 use super::terminal::{Palette, escaped};
 
+/// The options of `toRules` in a new pack.
+const OPTIONS: &str = "{
+  // List the texts or objects that a player must not see, such as the names of the cards in other hands.
+  // `serverv2 rules test` and the page /rules/ then search their views for them.
+  hidden: ({ G, ctx, playerID }) => [],
+}";
+
 const PACKAGE: &str = r#"{
   "private": true,
   "scripts": {
@@ -151,7 +158,7 @@ fn contents(pack: &Path, project: &Path, game: &Export, board: Option<&Export>) 
         (
             "src/rules.js",
             format!(
-                "import {{ toRules }} from 'serverv2-boardgame-io'\n{game}\n\nexport default toRules(game)\n"
+                "import {{ toRules }} from 'serverv2-boardgame-io'\n{game}\n\nexport default toRules(game, {OPTIONS})\n"
             ),
         ),
     ];

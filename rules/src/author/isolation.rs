@@ -182,7 +182,7 @@ impl BackgroundBattles {
 const GLOBAL_STATE_LINES_MAX: usize = 5;
 
 /// Returns the source lines that may keep data outside the battle state, each with its file and line number.
-pub(super) fn global_state_lines(bundle: &Bundle) -> Vec<(String, String)> {
+pub(crate) fn global_state_lines(bundle: &Bundle) -> Vec<(String, String)> {
     let declares_global = |line: &str| {
         let line = line.strip_prefix("export ").unwrap_or(line);
         let is_empty = |value: &str| {

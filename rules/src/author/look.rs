@@ -1,11 +1,15 @@
 //! Checks that a pack's look loads, as far as that is possible without a browser.
 
+use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rquickjs::{CatchResultExt as _, Context, Module, Runtime};
 
-use crate::Limits;
-use crate::interpreter::exception;
+use super::sources::{named_file, source_map};
+use crate::bundle::Bundle;
+use crate::interpreter::{Limits, exception};
+use crate::trace::{SourceMapper, SourcePosition};
 
 const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -21,8 +25,34 @@ const BROWSER: &str = "globalThis.console = new Proxy({}, { get: () => () => {} 
 const IMPORTER: &str = "import draw from 'look.js';
     if (typeof draw !== 'function') throw new SyntaxError('a look must have a function as its default export');";
 
-/// Returns why a look does not load.
-pub(super) fn load_error(look: &str) -> Option<String> {
+/// A look, with the way back to the author's sources.
+pub(crate) struct LookSource {
+    code: Arc<str>,
+    pub(crate) trace: SourceMapper,
+}
+
+impl LookSource {
+    /// Returns a bundle's look. Its name and its source map are not in the bundle, but in the pack's directory.
+    pub(crate) fn read(bundle: &Bundle, dir: &Path) -> Option<Self> {
+        let code = bundle.look.clone()?;
+        let file = named_file(dir, "look").unwrap_or_else(|| "look.js".into());
+        let map = source_map(dir, &file);
+        Some(Self { trace: SourceMapper::new(file, code.clone(), map.as_deref()), code })
+    }
+
+    /// Returns why the look does not load, and where.
+    pub(crate) fn load_error(&self) -> Option<(String, Option<SourcePosition>)> {
+        let (message, stack) = load_error(&self.code)?;
+        let position = stack.split("look.js:").nth(1).and_then(|place| {
+            let mut numbers = place.split([':', ')', '\n']).map(|it| it.parse().ok());
+            Some(self.trace.original(None, numbers.next()??, numbers.next().flatten().unwrap_or(1)))
+        });
+        Some((message, position))
+    }
+}
+
+/// Returns the message and the stack trace with which a look fails to load.
+fn load_error(look: &str) -> Option<(String, String)> {
     let (runtime, started) = (Runtime::new().ok()?, Instant::now());
     runtime.set_memory_limit(Limits::default().memory);
     runtime.set_interrupt_handler(Some(Box::new(move || started.elapsed() > LOAD_TIMEOUT)));
@@ -41,11 +71,7 @@ pub(super) fn load_error(look: &str) -> Option<String> {
         if needs_browser && !message.starts_with("SyntaxError") {
             return None;
         }
-        let place = thrown.stack.find("look.js:").map(|at| &thrown.stack[at..]);
-        Some(match place.and_then(|it| it.split([')', '\n']).next()) {
-            Some(place) => format!("{message} ({place})"),
-            None => message,
-        })
+        Some((message, thrown.stack))
     })
 }
 
@@ -62,10 +88,14 @@ mod tests {
             ("export default 'board'", "a function as its default export"),
             (
                 "\n\nexport const title = tilte; export default () => 1",
-                "tilte is not defined (look.js:3",
+                "tilte is not defined at look.js:3",
             ),
         ] {
-            let error = load_error(look).unwrap_or_default();
+            let bundle = Bundle::default().with_look(look);
+            let source = LookSource::read(&bundle, Path::new("missing")).unwrap();
+            let (message, position) = source.load_error().unwrap();
+            let error =
+                format!("{message} at {}", position.map(|it| it.to_string()).unwrap_or_default());
             assert!(error.contains(part), "{look}: {error}");
         }
         for start in

@@ -1,6 +1,5 @@
 //! Plays battles automatically, from a record or randomly, up to the first problem.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,11 +7,10 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use super::matchups::Matchups;
-use super::problem::{BattleProblem, check_reply};
-use super::steps_max;
-use super::strict::strict_check;
+use super::problem::BattleProblem;
+use super::strict::check_step;
 use crate::ABSENT_STEPS_MAX;
-use crate::call::{BundleInfo, Offers};
+use crate::call::{BundleInfo, Offers, Views};
 use crate::form::{OPTIONAL, is_optional, is_prompted};
 use crate::local_battle::{LocalBattle, StepRejection};
 use crate::pool::Pool;
@@ -268,6 +266,18 @@ pub(super) enum StepError {
 impl CheckedBattle {
     /// Starts the battle of this record, without playing its steps.
     pub(super) fn start(pool: &Arc<Pool>, record: &Record) -> Result<Self, Box<FailedBattle>> {
+        Self::open(pool, record, false)
+    }
+
+    /// Starts a battle that also fails on mistakes that a cluster would tolerate.
+    pub(super) fn start_strict(
+        pool: &Arc<Pool>,
+        record: &Record,
+    ) -> Result<Self, Box<FailedBattle>> {
+        Self::open(pool, record, true)
+    }
+
+    fn open(pool: &Arc<Pool>, record: &Record, is_strict: bool) -> Result<Self, Box<FailedBattle>> {
         let rules = pool.version();
         let players = record.players.clone();
         let opening = Record {
@@ -281,36 +291,15 @@ impl CheckedBattle {
         };
         let started = Instant::now();
         let failed = |problem| Box::new(FailedBattle { record: opening.clone(), problem });
-        let (local, _) = LocalBattle::replay(pool.clone(), &opening)
-            .map_err(|error| failed(BattleProblem::RulesFailed(error)))?;
-        match check_reply(local.last(), &record.players, false) {
-            Some(problem) => Err(failed(problem)),
-            None => Ok(Self {
-                local,
-                has_left: false,
-                absent_steps: 0,
-                is_strict: false,
-                call_duration: started.elapsed(),
-            }),
-        }
-    }
-
-    /// Starts a battle that also fails on mistakes that a cluster would tolerate.
-    pub(super) fn start_strict(
-        pool: &Arc<Pool>,
-        record: &Record,
-    ) -> Result<Self, Box<FailedBattle>> {
-        let failed = |problem| {
-            let record = Record { steps: Vec::new(), error: None, ..record.clone() };
-            Box::new(FailedBattle { record, problem })
-        };
-        if !pool.info().warnings.is_empty() {
+        if is_strict && !pool.info().warnings.is_empty() {
             return Err(failed(BattleProblem::ApiMisuse(pool.info().warnings.join("\n"))));
         }
-        let battle = Self::start(pool, record)?;
-        match strict_check(battle.local.last(), BTreeMap::new(), &record.players) {
+        let (local, _) = LocalBattle::replay(pool.clone(), &opening)
+            .map_err(|error| failed(BattleProblem::RulesFailed(error)))?;
+        let call_duration = started.elapsed();
+        match check_step(&local, is_strict.then(Views::new)) {
             Some(problem) => Err(failed(problem)),
-            None => Ok(Self { is_strict: true, ..battle }),
+            None => Ok(Self { local, has_left: false, absent_steps: 0, is_strict, call_duration }),
         }
     }
 
@@ -345,21 +334,11 @@ impl CheckedBattle {
         self.local.drop_history();
         self.has_left = self.remaining().is_some();
         self.absent_steps = if is_absent { self.absent_steps + 1 } else { 0 };
-        let (reply, players) = (self.local.last(), &self.local.record().players);
-        let mistake = before.and_then(|before| strict_check(reply, before, players));
-        // Report a misuse first, because it often causes the other problems.
-        let problem = match mistake {
-            Some(BattleProblem::ApiMisuse(_)) => mistake,
-            _ => check_reply(reply, players, self.has_left).or(mistake),
-        };
-        if let Some(problem) = problem {
+        if let Some(problem) = check_step(&self.local, before) {
             return failed(self.local.record().clone(), problem);
         }
         if !self.is_over() && self.absent_steps >= ABSENT_STEPS_MAX {
             return failed(self.local.record().clone(), BattleProblem::EndlessAbsence(seat));
-        }
-        if !self.is_over() && self.local.record().steps.len() >= steps_max(players.len()) {
-            return failed(self.local.record().clone(), BattleProblem::Endless);
         }
         Ok(())
     }

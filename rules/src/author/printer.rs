@@ -203,7 +203,7 @@ impl BattlePrinter<'_> {
                 writeln!(self.out, "  {part}")?;
             }
         }
-        self.frames(problem.stack(), bundle)?;
+        self.source(problem, bundle)?;
         match problem {
             BattleProblem::RulesFailed(RulesError::Thrown { log, .. }) => self.console(log),
             BattleProblem::NotIsolated { .. } => self.global_state_hint(bundle),
@@ -211,25 +211,26 @@ impl BattlePrinter<'_> {
         }
     }
 
-    /// Prints an exception's stack trace, and the source around the innermost frame in the author's own code.
-    fn frames(&mut self, stack: &str, bundle: &Bundle) -> io::Result<()> {
-        if stack.is_empty() {
-            return Ok(());
-        }
+    /// Prints a problem's stack trace, and the author's source around its position.
+    fn source(&mut self, problem: &BattleProblem, bundle: &Bundle) -> io::Result<()> {
         let trace = bundle.trace();
-        let frames = trace.frames(stack);
-        for position in frames.iter().take(FRAMES_MAX) {
-            writeln!(self.out, "    at {}", truncate(&position.to_string(), WIDTH - 7))?;
+        let Some(position) = problem.position(&trace) else { return Ok(()) };
+        let frames = trace.frames(problem.stack());
+        for frame in frames.iter().take(FRAMES_MAX) {
+            writeln!(self.out, "    at {}", truncate(&frame.to_string(), WIDTH - 7))?;
         }
-        let own = frames
-            .iter()
-            .find(|position| !position.file.contains("node_modules"))
-            .or_else(|| frames.first());
-        let Some(position) = own else { return Ok(()) };
-        self.excerpt(position, &trace.excerpt(position))
+        if frames.is_empty() {
+            writeln!(self.out, "    see {}", truncate(&position.to_string(), WIDTH - 8))?;
+        }
+        self.excerpt(&position, &trace.excerpt(&position))
     }
 
-    fn excerpt(&mut self, position: &SourcePosition, lines: &[(u32, String)]) -> io::Result<()> {
+    /// Prints lines of source code, and marks the position in them.
+    pub(super) fn excerpt(
+        &mut self,
+        position: &SourcePosition,
+        lines: &[(u32, String)],
+    ) -> io::Result<()> {
         let column = usize::try_from(position.column).unwrap_or(usize::MAX);
         let contains_column = |(number, line): &(u32, String)| {
             *number == position.line && column <= line.chars().count() + 1

@@ -10,6 +10,10 @@ use crate::call::{RulesError, RulesReply, StateChecks, TimedOutCall, Viewer};
 use crate::form::{is_form, is_prompted};
 use crate::lazy_json::LazyJson;
 use crate::record::Player;
+use crate::trace::{SourceMapper, SourcePosition};
+
+/// The start of a line in a stack trace, with which the text of `invariant` may end.
+const FRAME: &str = "\n    at ";
 
 /// A problem found in a battle.
 #[derive(Clone, Debug, PartialEq)]
@@ -163,7 +167,10 @@ impl BattleProblem {
                 "Unless this is an endless loop, Node.js may be fast enough. See docs/engines.md.".into(),
             ],
             Self::RulesFailed(error) => vec![error.to_string()],
-            Self::Invariant(violation) => vec![format!("invariant() returned: {violation}")],
+            Self::Invariant(violation) => {
+                let text = violation.split(FRAME).next().unwrap_or_default();
+                vec![format!("invariant() returned: {text}")]
+            }
             Self::ApiMisuse(mistakes) => mistakes.lines().map(str::to_owned).collect(),
             Self::Diverged { location, usual, twin, is_restored } => {
                 let (label, advice) = match is_restored {
@@ -234,18 +241,42 @@ impl BattleProblem {
         lines.join("\n")
     }
 
-    /// Returns the interpreter's stack trace. Empty unless the rules threw or were interrupted.
-    pub(super) fn stack(&self) -> &str {
+    /// Returns the interpreter's stack trace. Empty unless the rules threw, were interrupted, or returned one.
+    pub(crate) fn stack(&self) -> &str {
         match self {
             Self::RulesFailed(
                 RulesError::Thrown { stack, .. } | RulesError::TimedOut(TimedOutCall { stack, .. }),
             ) => stack,
+            Self::Invariant(violation) => violation.find(FRAME).map_or("", |at| &violation[at..]),
             _ => "",
         }
     }
 
+    /// Returns the place in the author's source: where the rules failed, or else the function that the problem is about.
+    pub(crate) fn position(&self, trace: &SourceMapper) -> Option<SourcePosition> {
+        let named_in = |text: &str| {
+            let called = text.split("()").filter_map(|it| it.rsplit([' ', '\n']).next());
+            let called = called.take(text.matches("()").count());
+            let mut names = called.chain(text.split('`').skip(1).step_by(2));
+            names.find_map(|name| trace.definition(name).filter(|_| !name.is_empty()))
+        };
+        trace.own_frame(self.stack()).or_else(|| match self {
+            Self::LeakToPlayer { location, .. } | Self::LeakToSpectators { location, .. } => {
+                match location.strip_prefix("the message ") {
+                    Some(rest) => trace.sender(rest.split(['\'', '"']).nth(1)?),
+                    None if location.starts_with("their view") => trace.definition("view"),
+                    None if location == "their form" => trace.definition("choices"),
+                    None => named_in(location),
+                }
+            }
+            Self::LongChoice { .. } => trace.definition("choices"),
+            Self::Untested { .. } | Self::Changed(_) => None,
+            _ => named_in(&self.details().join("\n")),
+        })
+    }
+
     /// Returns a key that is equal for problems of the same kind, regardless of the names and numbers in them.
-    pub(super) fn signature(&self) -> String {
+    pub(crate) fn signature(&self) -> String {
         let without_digits = |text: &str| text.replace(|it: char| it.is_ascii_digit(), "");
         match self {
             // Stack frames are more stable than the message, which may name a different value each time.

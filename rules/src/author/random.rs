@@ -8,16 +8,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::file::{BattleFile, Outcome};
-use super::isolation::check_isolation;
+use super::findings::{failed_replay, fresh_until};
 use super::jobs::Jobs;
 use super::locales::locale_uses;
+use super::look::LookSource;
 use super::matchups::Matchups;
 use super::output::IgnoreClosedPipe;
 use super::play::{FailedBattle, first_failure};
 use super::printer::BattlePrinter;
 use super::problem::BattleProblem;
 use super::recorded::replay_recorded;
-use super::restored::check_restore;
 use super::shrink::{shortest, shrink_with};
 use super::stats::{TestStats, print_summary};
 use super::terminal::{Palette, pluralise, shell_quote};
@@ -93,8 +93,14 @@ pub fn test(
     };
     let name = palette.bold(&format!("{} {}", bundle.id, bundle.version));
     writeln!(out, "{name}: playing {how_many} {}\n", palette.dim(&format!("(seed {seed})")))?;
-    if let Some(error) = bundle.look.as_deref().and_then(super::look::load_error) {
+    if let Some(look) = LookSource::read(bundle, &options.dir)
+        && let Some((error, position)) = look.load_error()
+    {
         writeln!(out, "{} The look does not load: {error}", palette.error("✗"))?;
+        if let Some(position) = position {
+            writeln!(out, "    at {position}")?;
+            BattlePrinter { out, palette }.excerpt(&position, &look.trace.excerpt(&position))?;
+        }
         let problem = Some(BattleProblem::ApiMisuse(error));
         return Ok(TestResult { problem, ..TestResult::default() });
     }
@@ -281,17 +287,10 @@ fn shrink_failure(pool: &Arc<Pool>, failed: FailedBattle, seed: u64) -> ShrunkFa
     }
     let deadline = Instant::now() + SHRINK_TIME_MAX;
     let has_time = || Instant::now() < deadline;
-    let fresh_pool = || {
-        has_time().then(|| pool.fresh_copy().ok())?.inspect(|fresh| fresh.set_deadline(deadline))
-    };
+    let fresh_pool = || fresh_until(pool, deadline);
     let replay_alone =
         |record: &Record| first_failure(&fresh_pool()?, record).filter(|_| has_time());
-    let replay_interleaved = |record: &Record| {
-        let fresh = fresh_pool()?;
-        check_isolation(&fresh, &fresh_pool()?, record, |_| {})
-            .or_else(|| check_restore(&fresh, record, |_| {}))
-            .filter(|_| has_time())
-    };
+    let replay_interleaved = |record: &Record| failed_replay(pool, record, deadline);
     let signature = failed.problem.signature();
     if let Some(alone) =
         replay_alone(&failed.record).filter(|alone| alone.problem.signature() == signature)

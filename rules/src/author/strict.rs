@@ -1,18 +1,33 @@
-//! Checks that `rules test` runs in addition to those of a replay. They find mistakes that a cluster would tolerate.
+//! The checks after each step. Strict ones, for `rules test` and the workbench, also find mistakes that a cluster would
+//! tolerate.
 
 use serde_json::Value as Json;
 
-use super::problem::{BattleProblem, find_leak, secrets};
+use super::problem::{BattleProblem, check_reply, find_leak, secrets};
+use super::steps_max;
 use super::terminal::{abbreviate, abbreviate_value};
 use crate::call::{RulesReply, Viewer, Views};
+use crate::local_battle::LocalBattle;
 use crate::record::Player;
 
+/// Returns the first problem of a battle's start or latest step. With `before`, the views before that, it is strict.
+pub(crate) fn check_step(battle: &LocalBattle, before: Option<Views>) -> Option<BattleProblem> {
+    let (reply, record) = (battle.last(), battle.record());
+    let mistake = before.and_then(|before| strict_check(reply, before, &record.players));
+    // Report a misuse first, because it often causes the other problems.
+    if matches!(mistake, Some(BattleProblem::ApiMisuse(_))) {
+        return mistake;
+    }
+    let has_left = record.remaining(usize::MAX).is_some();
+    let is_endless =
+        !has_left && reply.end.is_none() && record.steps.len() >= steps_max(record.players.len());
+    check_reply(reply, &record.players, has_left)
+        .or(mistake)
+        .or_else(|| is_endless.then_some(BattleProblem::Endless))
+}
+
 /// Returns the first mistake in a reply. `before` holds the views after the previous call, and is empty at the start.
-pub(super) fn strict_check(
-    reply: &RulesReply,
-    before: Views,
-    players: &[Player],
-) -> Option<BattleProblem> {
+fn strict_check(reply: &RulesReply, before: Views, players: &[Player]) -> Option<BattleProblem> {
     if !reply.warnings.is_empty() {
         return Some(BattleProblem::ApiMisuse(reply.warnings.join("\n")));
     }

@@ -8,13 +8,15 @@ use std::time::{Duration, Instant};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
+use super::error::SceneError;
+use super::problems::Problems;
 use super::rng::WorkbenchRng;
-use super::scene::{SceneError, SceneStep, StepViews, StoppedStep};
+use super::scene::{SceneStep, StepViews, StoppedStep};
 use super::setup::BattleSetup;
 use super::view_cache::ViewCache;
-use crate::author::{seat_numbers, steps_max};
+use crate::author::{Finding, check_replays, check_step, check_steps, seat_numbers, steps_max};
 use crate::bundle::Bundle;
-use crate::call::RulesError;
+use crate::call::{RulesError, Views};
 use crate::form::{is_form, is_optional, is_prompted};
 use crate::local_battle::{LocalBattle, StepRejection};
 use crate::pool::Pool;
@@ -22,6 +24,9 @@ use crate::record::{Record, Step, StepAction};
 
 /// Time limit for a replay, because the page is waiting. The battle stops at the step that it has reached.
 const REPLAY_TIME_LIMIT: Duration = Duration::from_secs(10);
+/// Time limit for the checks of a replay's steps, and for those of a whole battle. Later steps are checked only when the
+/// battle is saved.
+const CHECK_TIME_LIMIT: Duration = Duration::from_secs(4);
 /// Time limit for playing random steps. The page requests more if needed.
 const RANDOM_TIME_LIMIT: Duration = Duration::from_secs(2);
 /// Maximum number of attempts to replay a battle up to its failure. One retry is enough unless the rules are
@@ -36,10 +41,11 @@ const OUTPUT_MIB_MAX: usize = 32;
 
 /// Error message for a move after the end of the battle.
 const OVER: &str = "The battle is over.";
-/// Error message for a stuck battle, which throws no exception.
-const STUCK: &str = "Neither player has a choice, but the battle has not ended";
 /// Error message for an action on a battle that failed to start.
 const NO_BATTLE: &str = "There is no battle: it failed to start.";
+
+/// A move's choice exactly as it was offered, or the error of `validate`.
+type CheckedChoice = Result<Option<Box<RawValue>>, RulesError>;
 
 /// A battle whose steps can be undone, and replayed with other rules.
 pub(super) struct WorkbenchBattle {
@@ -57,6 +63,10 @@ pub(super) struct WorkbenchBattle {
     view_cache: ViewCache,
     pub(super) error: Option<SceneError>,
     pub(super) stopped: Option<StoppedStep>,
+    /// The problems of the live battle.
+    pub(super) problems: Problems,
+    /// Whether a replay had no time to check some steps.
+    has_unchecked_steps: bool,
 }
 
 impl WorkbenchBattle {
@@ -86,6 +96,8 @@ impl WorkbenchBattle {
             view_cache,
             error,
             stopped,
+            problems: Problems::default(),
+            has_unchecked_steps: false,
         };
         battle.play(all);
         battle.refresh_views();
@@ -136,15 +148,40 @@ impl WorkbenchBattle {
 
     /// Starts the battle again from its set-up.
     fn restart(&mut self) -> Result<LocalBattle, RulesError> {
+        (self.problems, self.has_unchecked_steps) = Default::default();
         let live = self.setup.start(&self.pool)?;
+        self.note_problem(&live, Views::new());
         let mut start = SceneStep::new(None, None, live.last());
         start.log = [&self.pool.info().log[..], &start.log].concat();
         (self.output_bytes, self.shown) = (start.output_bytes(), vec![Arc::new(start)]);
         Ok(live)
     }
 
-    /// Checks that a move is allowed now, and returns its choice exactly as it was offered.
-    fn check(&self, live: &mut LocalBattle, step: &Step) -> Result<Option<Box<RawValue>>, String> {
+    /// Runs the checks of `rules test` on the start or the latest step. `before` has the views before it.
+    fn note_problem(&mut self, live: &LocalBattle, before: Views) {
+        let step = Some(live.record().steps.len());
+        let finding = check_step(live, Some(before)).map(|problem| Finding::at(step, problem));
+        self.problems.add(finding, self.pool.bundle());
+    }
+
+    /// Runs the checks of `rules test` that replay the whole battle.
+    fn check_replays(&mut self) {
+        let deadline = Instant::now() + CHECK_TIME_LIMIT;
+        let finding = self.record().and_then(|it| check_replays(&self.pool, it, deadline));
+        self.problems.add(finding, self.pool.bundle());
+    }
+
+    /// Runs all checks that the battle has not had yet.
+    pub(super) fn complete_checks(&mut self) {
+        if mem::take(&mut self.has_unchecked_steps) {
+            let finding = self.record().and_then(|record| check_steps(&self.pool, record));
+            self.problems.add(finding, self.pool.bundle());
+        }
+        self.check_replays();
+    }
+
+    /// Checks that a move is allowed now.
+    fn check(&self, live: &mut LocalBattle, step: &Step) -> Result<CheckedChoice, String> {
         let seat = self.setup.players.get(step.seat).zip(live.offers().get(step.seat));
         let seats = self.setup.players.len();
         let (player, offers) =
@@ -163,13 +200,16 @@ impl WorkbenchBattle {
         {
             Err(format!("{name} has no choices now."))
         } else {
-            live.check(step).map_err(|rejection| match rejection {
-                StepRejection::NotOffered { .. } => {
-                    format!("It is not among {name}’s current choices ({choices}).")
+            match live.check(step) {
+                Ok(choice) => Ok(Ok(choice)),
+                Err(StepRejection::RulesFailed(error)) => Ok(Err(error)),
+                Err(StepRejection::Refused(reason)) => {
+                    live.error_behind_refusal().map(Err).ok_or(reason)
                 }
-                StepRejection::Refused(reason) => reason,
-                StepRejection::RulesFailed(error) => format!("validate() failed: {error}"),
-            })
+                Err(StepRejection::NotOffered { .. }) => {
+                    Err(format!("It is not among {name}’s current choices ({choices})."))
+                }
+            }
         }
     }
 
@@ -179,9 +219,16 @@ impl WorkbenchBattle {
         live: &mut LocalBattle,
         step: &Step,
         choice: Option<Box<RawValue>>,
+        is_checked: bool,
     ) -> Result<(), RulesError> {
+        let before = live.last().views.clone();
+        live.set_observed(is_checked);
         live.apply_checked(step.clone(), choice.as_deref())?;
         live.drop_history();
+        if is_checked {
+            self.note_problem(live, before);
+        }
+        self.has_unchecked_steps |= !is_checked;
         let shown = SceneStep::new(Some(step.seat), choice, live.last());
         self.output_bytes += shown.output_bytes();
         self.shown.push(Arc::new(shown));
@@ -191,17 +238,17 @@ impl WorkbenchBattle {
     /// Plays the remaining moves and returns the total number played. After an error in the rules, the live battle is
     /// dropped.
     fn advance(&mut self, mut live: LocalBattle, all: &[Step]) -> usize {
-        let deadline = Instant::now() + REPLAY_TIME_LIMIT;
+        let started = Instant::now();
         let mut taken = live.record().steps.len();
         while let Some(step) = all.get(taken) {
-            let is_late = Instant::now() > deadline;
-            let allowed = if is_late {
+            let allowed = if started.elapsed() > REPLAY_TIME_LIMIT {
                 Err("The replay took too long.".into())
             } else {
                 self.check(&mut live, step)
             };
             let number = taken + 1;
-            match allowed.map(|choice| self.apply(&mut live, step, choice)) {
+            let is_checked = number == all.len() || started.elapsed() < CHECK_TIME_LIMIT;
+            match allowed.map(|choice| self.apply(&mut live, step, choice?, is_checked)) {
                 Ok(Ok(())) => taken = number,
                 Ok(Err(error)) => {
                     self.error =
@@ -241,7 +288,8 @@ impl WorkbenchBattle {
         let step = live.next_step(seat, action, at);
         let checked = self.check(&mut live, &step);
         self.live = Some(live);
-        checked?;
+        // If `validate` has failed, the move is played and kept like any other that fails.
+        _ = checked?;
         let mut all = mem::take(&mut self.moves);
         all.push(step);
         self.play(all);
@@ -305,12 +353,11 @@ impl WorkbenchBattle {
         Ok(())
     }
 
-    /// Computes and caches the current views, and records any problem with the current state. An earlier error takes
-    /// precedence.
+    /// Computes and caches the current views, and checks a battle that has ended. An earlier error takes precedence.
     fn refresh_views(&mut self) {
         let Some(live) = &mut self.live else { return };
         let last = self.moves.len();
-        let is_stuck = live.end().is_none() && live.offers().iter().all(Vec::is_empty);
+        let has_ended = live.end().is_some();
         match StepViews::of(live) {
             Ok(views) => self.view_cache.insert(last, Arc::new(views)),
             Err(error) => {
@@ -319,8 +366,8 @@ impl WorkbenchBattle {
                 self.error.get_or_insert_with(to_scene_error);
             }
         }
-        if is_stuck {
-            self.error.get_or_insert_with(|| SceneError::from_message(STUCK.into(), Some(last)));
+        if has_ended {
+            self.check_replays();
         }
     }
 
@@ -346,6 +393,7 @@ impl WorkbenchBattle {
         let mut wanted = None;
         for number in 0..=self.moves.len().min(step + PREFETCH_STEPS) {
             if let Some(taken) = number.checked_sub(1).and_then(|before| self.moves.get(before)) {
+                other.set_observed(false);
                 other.apply(taken.clone()).map_err(|reason| unavailable(&reason))?;
                 other.drop_history();
             }

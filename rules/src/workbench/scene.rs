@@ -6,7 +6,8 @@ use serde::Serialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use crate::bundle::{Bundle, SeatCounts};
+use super::error::SceneError;
+use crate::bundle::SeatCounts;
 use crate::call::{BattleResult, RulesError, RulesMessage, RulesReply, Viewer};
 use crate::local_battle::LocalBattle;
 use crate::record::Player;
@@ -32,9 +33,11 @@ pub struct Scene {
     /// The current views.
     #[serde(flatten)]
     pub views: Arc<StepViews>,
-    /// The error, if any.
+    /// The error that has stopped the rules from loading, or a step from being played.
     #[serde(rename = "fault")]
     pub error: Option<SceneError>,
+    /// What else `rules test` would report. The battle can continue.
+    pub problems: Vec<SceneError>,
     /// The step at which the replay stopped, because the new rules do not allow it.
     pub stopped: Option<StoppedStep>,
     /// Set if the last change was a reload of the rules.
@@ -98,6 +101,10 @@ pub struct SceneMessage {
 pub struct StepViews {
     /// The players' views. Empty if the rules failed to compute them.
     pub seats: Vec<SeatView>,
+    /// The view that spectators get.
+    pub spectator: Option<Box<RawValue>>,
+    /// The path of something that not every player sees, if spectators get no view because of it.
+    pub withheld: Option<String>,
     /// The report's view, in which nothing is hidden.
     pub report: Option<Box<RawValue>>,
     /// The result, if the battle has ended.
@@ -111,33 +118,6 @@ pub struct SeatView {
     pub view: Box<RawValue>,
     /// The choices offered to the player.
     pub choices: Vec<Box<RawValue>>,
-}
-
-/// An error in the rules, with the details that the author needs to fix it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct SceneError {
-    /// The exception's name and message, or a description of the error.
-    pub message: String,
-    /// File, line and column.
-    #[serde(rename = "where")]
-    pub location: Option<String>,
-    /// The stack trace, innermost frame first.
-    pub stack: Vec<String>,
-    /// The source lines around the error.
-    pub excerpt: Option<Vec<SourceLine>>,
-    /// The step that failed, or `None` if the rules failed to load.
-    pub step: Option<usize>,
-    /// The console output of that step before the error.
-    pub log: Vec<String>,
-}
-
-/// A line of source code.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct SourceLine {
-    /// The line number, starting at 1.
-    pub line: u32,
-    /// The text of the line.
-    pub text: String,
 }
 
 /// A step that could not be replayed with the new rules.
@@ -193,54 +173,17 @@ impl SceneStep {
 impl StepViews {
     /// Computes a battle's current views. They are kept as text, to preserve the author's key order.
     pub(super) fn of(battle: &mut LocalBattle) -> Result<Self, RulesError> {
-        let seats = (0..battle.offers().len()).map(Viewer::Seat);
-        let viewers: Vec<Viewer> = seats.chain([Viewer::Report]).collect();
-        let RulesReply { choices, end, views, .. } = battle.views(&viewers)?;
+        let RulesReply { choices, end, views, broken, .. } = battle.views()?;
         let view = |of: Viewer| RawValue::from_string(views.get(of.name())?.text()?.into()).ok();
         let seat = |(viewer, choices)| Some(SeatView { view: view(viewer)?, choices });
-        let seats = viewers.into_iter().zip(choices).filter_map(seat).collect();
-        Ok(Self { seats, report: view(Viewer::Report), end })
-    }
-}
-
-impl SceneError {
-    /// Creates an error without a source position.
-    pub(super) fn from_message(message: String, step: Option<usize>) -> Self {
-        Self { message, location: None, stack: Vec::new(), excerpt: None, step, log: Vec::new() }
-    }
-
-    /// Converts an error of the rules, resolving its stack trace to the author's sources.
-    pub(super) fn from_rules_error(
-        error: RulesError,
-        bundle: &Bundle,
-        step: Option<usize>,
-    ) -> Self {
-        let mut sentence = error.to_string();
-        if let Some(first) = sentence.get_mut(..1) {
-            first.make_ascii_uppercase();
-        }
-        let (message, stack, log) = match error {
-            RulesError::Thrown { message, stack, log } => (message, stack, log),
-            RulesError::TimedOut(hang) => (sentence, hang.stack, Vec::new()),
-            RulesError::RunnerLost(_) | RulesError::Diverged(_) => {
-                return Self::from_message(sentence, step);
-            }
-        };
-        let trace = bundle.trace();
-        let frames = trace.frames(&stack);
-        let excerpt =
-            frames.first().map(|frame| trace.excerpt(frame)).filter(|lines| !lines.is_empty());
-        Self {
-            message,
-            location: frames
-                .first()
-                .map(|frame| format!("{}:{}:{}", frame.file, frame.line, frame.column)),
-            stack: frames.iter().map(ToString::to_string).collect(),
-            excerpt: excerpt.map(|lines| {
-                lines.into_iter().map(|(line, text)| SourceLine { line, text }).collect()
-            }),
-            step,
-            log,
-        }
+        let seats = (0..).map(Viewer::Seat).zip(choices).filter_map(seat).collect();
+        let (spectator, report) = (view(Viewer::Spectator), view(Viewer::Report));
+        Ok(Self {
+            seats,
+            spectator,
+            withheld: broken.and_then(|it| it.spectator_secret),
+            report,
+            end,
+        })
     }
 }

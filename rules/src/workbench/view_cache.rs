@@ -47,5 +47,5 @@ fn size(views: &StepViews) -> usize {
     let seats = views.seats.iter().map(|seat| {
         seat.view.get().len() + seat.choices.iter().map(|choice| choice.get().len()).sum::<usize>()
     });
-    seats.sum::<usize>() + views.report.as_ref().map_or(0, |report| report.get().len())
+    seats.chain(views.spectator.iter().chain(&views.report).map(|view| view.get().len())).sum()
 }

@@ -18,11 +18,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use serverv2_base::system::random;
 use serverv2_battle::engines;
+use serverv2_battle::manifest::PackError;
 use serverv2_battle::scripted::pack::LocalPack;
 use serverv2_battle::scripted::{self, pack};
 use serverv2_config::Settings;
-use serverv2_rules::author::save_recorded;
-use serverv2_rules::workbench::{Scene, Workbench, WorkbenchError};
+use serverv2_rules::author::{save_recorded, with_sources};
+use serverv2_rules::workbench::{PackHooks, Scene, SceneError, Workbench, WorkbenchError};
 use serverv2_rules::{Bundle, Limits};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -42,8 +43,8 @@ struct WorkbenchState {
     /// The pack's directory.
     dir: PathBuf,
     changed: watch::Sender<u64>,
-    /// The look that was read last, as the page gets it.
-    look: Mutex<Value>,
+    /// The bundle that was read last, for its look.
+    bundle: Mutex<Arc<Bundle>>,
 }
 
 /// Returns the routes of the page and its API, or `None` if no pack has rules.
@@ -51,23 +52,23 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
     let dir = rules_dir(&app.settings)?;
     // Take the fingerprint before reading, so that a save in between is detected as a change.
     let known = fingerprint(&dir);
-    let first = read(&dir).map(|local| local.bundle);
-    let look = Mutex::new(
-        first.as_ref().map_or_else(|_| json!({"look": null}), |bundle| describe_look(bundle)),
-    );
+    let first = read(&dir).map(|local| with_sources(&local.bundle, &dir));
+    let bundle = Mutex::new(first.clone().unwrap_or_default());
     let (launch, limits, now) = (scripted::launch(), Limits::default(), random::wall_ms());
-    let workbench = Workbench::with_rule_sets(launch, first, limits, now, scripted::rule_sets);
+    let hooks = PackHooks { rule_sets: scripted::rule_sets, check: scripted::check_pack };
+    let workbench = Workbench::with_hooks(launch, first, limits, now, hooks);
     let changed = watch::Sender::new(workbench.revision());
     let state = Arc::new(WorkbenchState {
         workbench: Mutex::new(workbench),
         dir: dir.clone(),
         changed,
-        look,
+        bundle,
     });
     tokio::spawn(watch_rules(app.clone(), state.clone(), dir, known));
     let api = Router::new()
         .route("/scene", get(scene))
         .route("/look", get(current_look))
+        .route("/look-fault", get(look_fault))
         .route("/moment", get(moment))
         .route("/new", post(new_battle))
         .route("/choose", post(choose))
@@ -86,12 +87,17 @@ pub fn rules_dir(settings: &Settings) -> Option<PathBuf> {
     dirs.into_iter().find(|dir| !matches!(pack::read(dir), Ok(None)))
 }
 
-pub(crate) fn read(dir: &Path) -> Result<LocalPack, String> {
-    match pack::read_local(dir) {
-        Ok(Some(local)) => Ok(local),
-        Ok(None) => Err("pack.json has no \"rules\" key".to_owned()),
-        Err(error) => Err(error.to_string()),
-    }
+pub(crate) fn read(dir: &Path) -> Result<LocalPack, Box<SceneError>> {
+    let error = match pack::read_local(dir) {
+        Ok(Some(local)) => return Ok(local),
+        Ok(None) => "pack.json has no \"rules\" key".into(),
+        Err(PackError { file, line: Some(line), reason }) => {
+            let text = std::fs::read_to_string(dir.join(&file)).unwrap_or_default();
+            SceneError::in_file(&reason, &file, line.try_into().unwrap_or_default(), &text)
+        }
+        Err(error) => error.to_string().as_str().into(),
+    };
+    Err(Box::new(error))
 }
 
 /// Path, modification time and size of each file.
@@ -128,11 +134,12 @@ async fn watch_rules(
         if let Ok(local) = &local {
             // The page requests the assets before the cluster has stored them.
             app.engines.set_local([(scripted::reference(&local.bundle), local.clone())]);
-            *state.look.lock() = describe_look(&local.bundle);
+            *state.bundle.lock() = local.bundle.clone();
         }
         let captured = (state.clone(), local.clone().map(|local| local.bundle));
         let reloading = tokio::task::spawn_blocking(move || {
             let (state, bundle) = captured;
+            let bundle = bundle.map(|bundle| with_sources(&bundle, &state.dir));
             let scene = state.workbench.lock().reload(bundle, random::wall_ms());
             state.changed.send_replace(scene.number);
         });
@@ -141,7 +148,9 @@ async fn watch_rules(
         }
         match local {
             Ok(local) => activate(&app, local).await,
-            Err(error) => warn!(error, "failed to read the rules"),
+            Err(error) => {
+                warn!(error = error.message, place = error.location, "failed to read the rules")
+            }
         }
     }
 }
@@ -206,12 +215,28 @@ async fn scene(
 }
 
 async fn current_look(State(state): State<Arc<WorkbenchState>>) -> Json<Value> {
-    Json(state.look.lock().clone())
+    let bundle = state.bundle.lock().clone();
+    let digest = || scripted::reference(&bundle).digest.to_string();
+    Json(json!({"look": bundle.look.as_deref(), "assetsOf": bundle.has_assets().then(digest)}))
 }
 
-fn describe_look(bundle: &Bundle) -> Value {
-    let digest = || serverv2_battle::scripted::reference(bundle).digest.to_string();
-    json!({"look": bundle.look.as_deref(), "assetsOf": bundle.has_assets().then(digest)})
+#[derive(Deserialize)]
+struct LookPosition {
+    line: Option<u32>,
+    column: Option<u32>,
+}
+
+/// Returns the author's source for a position in the look or, without a position, why the look does not load.
+async fn look_fault(
+    State(state): State<Arc<WorkbenchState>>,
+    Query(LookPosition { line, column }): Query<LookPosition>,
+) -> Json<Value> {
+    let bundle = state.bundle.lock().clone();
+    let finding = tokio::task::spawn_blocking(move || match line {
+        Some(line) => SceneError::in_look(&bundle, &state.dir, line, column.unwrap_or(1)),
+        None => SceneError::of_look(&bundle, &state.dir),
+    });
+    Json(json!({"fault": finding.await.ok().flatten()}))
 }
 
 #[derive(Deserialize)]
