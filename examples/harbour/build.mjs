@@ -1,9 +1,20 @@
 // Makes rules.js, the one file that the server runs, of src/rules.ts and all that it imports. With --watch it does so
 // again whenever one of them changes.
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { context } from 'esbuild';
 
 const isWatching = process.argv.includes('--watch');
+
+/** Encodes a number for a source map, once it has been doubled. */
+const vlq = (n) =>
+  'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'[n < 32 ? n : 32 + (n % 32)] + (n < 32 ? '' : vlq(n >> 5));
+
+/** Returns a comment with a source map that leads to this place. */
+function mapTo({ file, line, column }) {
+  const sourcesContent = [readFileSync(`${import.meta.dirname}/${file}`, 'utf8')];
+  const map = { version: 3, sources: [file], sourcesContent, names: [], mappings: `AA${vlq(2 * (line - 1))}${vlq(2 * column)}` };
+  return `//# sourceMappingURL=data:application/json;base64,${Buffer.from(JSON.stringify(map)).toString('base64')}`;
+}
 
 // When it can't make rules.js anew, esbuild deletes it. This writes the reason there, for the page /rules/ to show.
 const mistakes = {
@@ -11,9 +22,8 @@ const mistakes = {
   setup({ onEnd }) {
     onEnd(({ errors: [error] }) => {
       if (!isWatching || !error) return;
-      const { file, line, column } = error.location ?? {};
-      const text = file ? `${file}:${line}:${column}: ${error.text}` : error.text;
-      writeFileSync(`${import.meta.dirname}/rules.js`, `throw new SyntaxError(${JSON.stringify(text)});\n`);
+      const map = error.location ? mapTo(error.location) : '';
+      writeFileSync(`${import.meta.dirname}/rules.js`, `throw new SyntaxError(${JSON.stringify(error.text)});\n${map}\n`);
     });
   },
 };

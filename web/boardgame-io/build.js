@@ -22,7 +22,7 @@ import {
 import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
 import { NEXT_ID } from './ids.js'
 import { bundlerImports, filesIn, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
-import { BOARD_CALLS, inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
+import { BOARD_CALLS, failingModule, inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
 import { findPackage, importPackage, readProject, readText } from './project.js'
 import { styles, surroundingsOf } from './styles.js'
 
@@ -152,6 +152,8 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
       lookEntry(dirs, project && page, imports ?? []),
     ]
     const options = { ...common, entryPoints: ['look:entry'], format: /** @type {const} */ ('esm'), target: 'es2020', minify: true }
+    // Only the author's tools read the map.
+    options.sourcemap = 'external'
     const inject = [...(common.inject ?? []), 'look:globals']
     isBuilt = (await bundle(esbuild, pack.look, { ...options, ...own, ...mergedOf(common), plugins, inject }, watch, finishLook)).isBuilt
   }
@@ -238,17 +240,18 @@ async function bundle(esbuild, name, options, watch, write) {
   /** @param {BuildResult} result */
   async function finish(result) {
     const [error] = result.errors
-    const place = error?.location ? `${error.location.file}:${error.location.line}: ` : ''
+    const location = error?.detail instanceof Error ? null : error?.location
+    const place = location ? `${location.file}:${location.line}: ` : ''
     try {
-      if (error) throw new Error((error.detail instanceof Error ? '' : place) + error.text)
+      if (error) throw new Error(error.text)
       await write(result)
       console.log(`built ${name}`)
       return true
     } catch (thrown) {
       const message = /** @type {Error} */ (thrown)?.message ?? String(thrown)
-      console.error(`cannot build ${name}: ${message}`)
+      console.error(`cannot build ${name}: ${place}${message}`)
       // The page /rules/ then shows the reason, instead of an outdated game.
-      if (watch) replace(outfile, `throw new Error(${JSON.stringify(message)})\nexport default null\n`)
+      if (watch) replace(outfile, failingModule(message, location, String(options.absWorkingDir)))
       return false
     }
   }

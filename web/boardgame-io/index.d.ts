@@ -64,6 +64,8 @@ export interface Options<G = any> {
   isAwaited?(state: { G: G; ctx: Ctx; playerID: PlayerID }): boolean
   /** Whether this player is eliminated, and so can leave without a penalty. */
   isOut?(state: { G: G; ctx: Ctx; playerID: PlayerID }): boolean
+  /** Lists the texts or objects that this player must not see. `serverv2 rules test` and the workbench search their views for them. */
+  hidden?(state: { G: G; ctx: Ctx; playerID: PlayerID }): unknown[]
   /** With `true`, spectators see what `playerView` returns for `null`, even if a player may not. */
   spectators?: boolean
   /** Whether players can chat. By default they can if the pack's board uses `sendChatMessage`. */

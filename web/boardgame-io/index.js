@@ -268,10 +268,19 @@ export function toRules(game, options = {}) {
         try {
           if (choice) attempt(state, seat, choice)
         } catch (error) {
-          if (!(error instanceof Refusal)) return `${choice.action} of player ${seat} fails with the arguments ${choice.args}: ${error}`
+          if (error instanceof Refusal) continue
+          const frames = /** @type {Error} */ (error)?.stack?.match(/^ {4}at .*/gm) ?? []
+          return [`${choice.action} of player ${seat} fails with the arguments ${choice.args}: ${error}`, ...frames].join('\n')
         }
       }
       return true
+    },
+
+    /** @param {State} state @param {number} seat */
+    hidden({ match }, seat) {
+      if (!options.hidden) return []
+      const { G, ctx } = positionOf(match)
+      return options.hidden({ G, ctx, playerID: String(seat) })
     },
 
     // With these hooks, the author's tools do not track the objects that a match shares with its undo history.

@@ -3,8 +3,8 @@
 /** @import { BuildResult, OutputFile } from 'esbuild' */
 /** @import { Inspected } from './advice.js' */
 
-import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, dirname, extname, join } from 'node:path'
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, extname, join, resolve } from 'node:path'
 import { runInNewContext } from 'node:vm'
 
 import { MEDIA } from './imports.js'
@@ -26,6 +26,27 @@ export function replace(path, contents) {
   const draft = join(dirname(path), `.${basename(path)}.tmp`)
   writeFileSync(draft, contents)
   renameSync(draft, path)
+}
+
+/** Encodes a number for a source map, once it has been doubled. @param {number} n @returns {string} */
+const vlq = n =>
+  'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'[n < 32 ? n : 32 + (n % 32)] + (n < 32 ? '' : vlq(n >> 5))
+
+/**
+ * Returns a module that throws an error of the build. Its source map leads to the error's place.
+ * @param {string} message
+ * @param {import('esbuild').Location | null | undefined} location
+ * @param {string} root
+ */
+export function failingModule(message, location, root) {
+  const path = location && resolve(root, location.file)
+  const map = { version: 3, sources: /** @type {string[]} */ ([]), names: [], mappings: '' }
+  if (location && path && existsSync(path)) {
+    const mappings = `AA${vlq(2 * (location.line - 1))}${vlq(2 * location.column)}`
+    Object.assign(map, { sources: [location.file], sourcesContent: [readFileSync(path, 'utf8')], mappings })
+  }
+  const url = `data:application/json;base64,${Buffer.from(JSON.stringify(map)).toString('base64')}`
+  return `throw new Error(${JSON.stringify(message)})\nexport default null\n//# sourceMappingURL=${url}\n`
 }
 
 /** Loads the rules, and returns what `toRules` was given. @param {BuildResult} result @param {string} path */
@@ -107,15 +128,18 @@ export async function writeRules(esbuild, { outputFiles = [] }, path, assets, fa
 export function writeLook({ outputFiles = [], metafile }, path, assets, page) {
   if (Object.values(metafile?.outputs ?? {}).some(({ exports }) => exports?.includes('css')))
     throw new Error('src/look must not export `css`: import a .css file instead')
-  const [script, sheet] = [path, path.replace(/\.\w+$/, '.css')].map(wanted => outputFiles.find(file => file.path === wanted))
+  const paths = [path, path.replace(/\.\w+$/, '.css'), `${path}.map`]
+  const [script, sheet, map] = paths.map(wanted => outputFiles.find(file => file.path === wanted))
   const code = `${script?.text}const lookStyleSheet=${JSON.stringify(page + (sheet?.text ?? ''))};export{lookStyleSheet as css};\n`
   if (Buffer.byteLength(code) > LOOK_BYTES_MAX) {
     const advice = assets ? 'import fewer packages' : 'add "assets": "assets" to pack.json, so that pictures, fonts and sounds become files'
     throw new Error(`a look may have 4 MiB: ${advice}`)
   }
   if (assets) {
-    for (const file of outputFiles.filter(it => it !== script && it !== sheet)) replace(join(assets, basename(file.path)), file.contents)
+    const others = outputFiles.filter(it => it !== script && it !== sheet && !it.path.endsWith('.map'))
+    for (const file of others) replace(join(assets, basename(file.path)), file.contents)
   }
+  if (map) replace(map.path, map.contents)
   replace(path, code)
 }
 
