@@ -46,6 +46,8 @@ pub struct Balance {
     local: Arc<LocalCondition>,
     // The lock is only held while choosing among a handful of nodes.
     round: Mutex<PollRound>,
+    /// The web origins of each other node that has replied, by HTTP and by HTTPS. They stay when the node dies.
+    origins: Mutex<BTreeMap<NodeId, [Option<String>; 2]>>,
     /// Counts of failed (index 0) and successful (index 1) assignments.
     assigned: [AtomicU64; 2],
 }
@@ -80,6 +82,7 @@ impl Balance {
             cluster: cluster.clone(),
             local,
             round: Mutex::new(empty_round),
+            origins: Mutex::default(),
             assigned: Default::default(),
         });
         tokio::spawn(poll_loop(Arc::downgrade(&this)));
@@ -132,6 +135,23 @@ impl Balance {
         all
     }
 
+    /// Returns whether this is the web origin of another node, running or not.
+    pub(crate) fn is_origin_of_node(&self, origin: &str) -> bool {
+        self.origins.lock().values().flatten().flatten().any(|it| it == origin)
+    }
+
+    fn note_origins(&self, others: &BTreeMap<NodeId, NodeReport>) {
+        let known =
+            self.cluster.read(|machine, _| machine.nodes().map(|it| it.id).collect::<Vec<_>>());
+        let mut origins = self.origins.lock();
+        for (id, report) in others {
+            let Instance { host, port, .. } = &report.instance;
+            let origin = |scheme| serverv2_config::origin(&format!("{scheme}://{host}:{port}"));
+            origins.insert(*id, ["http", "https"].map(origin));
+        }
+        origins.retain(|id, _| known.value.contains(id));
+    }
+
     /// Returns this node's load, from 0 to 1.
     pub(crate) fn load(&self) -> f64 {
         self.local.now().load / 100.0
@@ -149,6 +169,7 @@ impl Balance {
         let reports =
             replies.into_iter().filter_map(|(id, bytes)| Some((id, NodeReport::decode(&bytes)?)));
         let others: BTreeMap<_, _> = reports.collect();
+        self.note_origins(&others);
         let mut round = self.round.lock();
         let mut assignments = std::mem::take(&mut round.assignments);
         assignments.values_mut().for_each(|assignments| {

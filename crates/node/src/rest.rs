@@ -145,9 +145,10 @@ pub fn with_metrics(service: Router, app: &Arc<App>) -> Router {
     service.layer(from_fn_with_state(app.metrics.clone(), crate::metrics::measure))
 }
 
-/// Applies CORS to all of `service`, including Socket.IO.
-pub fn with_cors(service: Router, settings: &Settings) -> Router {
-    let origins: cors::Origins = settings.cors_origins.clone().into();
+/// Applies CORS to all of `service`, including Socket.IO. A node that is starting has no `app`.
+pub fn with_cors(service: Router, settings: &Settings, app: Option<&App>) -> Router {
+    let nodes = app.filter(|_| settings.pages.play).map(|it| Arc::clone(&it.balance));
+    let origins = cors::Origins { listed: settings.cors_origins.clone().into(), nodes };
     service.layer(from_fn_with_state(origins, cors::cors))
 }
 

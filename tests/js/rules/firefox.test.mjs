@@ -16,7 +16,7 @@ import { STEADY } from './letters.mjs'
 
 /** Waits for a visible element with this text, and returns it. @param {Page | Frame} place @param {string} selector @param {RegExp} text */
 function shown(place, selector, text) {
-  const find = (selector, source) => [...document.querySelectorAll(selector)].find(it => it.checkVisibility() && new RegExp(source).test(it.innerText))
+  const find = (selector, source) => [...document.querySelectorAll(selector)].find(it => it.checkVisibility() && new RegExp(source).test(it.textContent))
   return place.waitForFunction(find, { polling: 100 }, selector, text.source)
 }
 
@@ -39,7 +39,7 @@ async function retype(page, selector, text) {
 
 /** Waits until the look shows this round, and returns its frame. @param {Page} page @param {number} round */
 function lookAt(page, round) {
-  const shows = frame => frame?.evaluate(text => document.body.innerText.includes(text), `Round ${round} of 3`).catch(() => false)
+  const shows = frame => frame?.evaluate(text => document.body.textContent.includes(text), `Round ${round} of 3`).catch(() => false)
   return until(`round ${round}`, async () => {
     const [frame] = page.mainFrame().childFrames()
     return (await shows(frame)) && frame

@@ -14,8 +14,16 @@ use axum::middleware::Next;
 use axum::response::Response;
 use serverv2_config::origin;
 
-/// The allowed origins, in the form that browsers send.
-pub(super) type Origins = Arc<[String]>;
+use crate::balance::Balance;
+
+/// The allowed origins.
+#[derive(Clone)]
+pub(super) struct Origins {
+    /// Those of `CORS_ORIGIN`, in the form that browsers send.
+    pub(super) listed: Arc<[String]>,
+    /// Knows the other nodes, whose play page comes here when its own node has died.
+    pub(super) nodes: Option<Arc<Balance>>,
+}
 
 const METHODS: HeaderValue = HeaderValue::from_static("GET,HEAD,PUT,PATCH,POST,DELETE");
 
@@ -33,9 +41,12 @@ pub(super) async fn cors(State(origins): State<Origins>, request: Request, next:
 
 /// Returns whether the origin is allowed. Browsers send a canonical origin; one from another client is normalised
 /// first.
-fn allows(origins: &[String], candidate: &HeaderValue) -> bool {
+fn allows(Origins { listed, nodes }: &Origins, candidate: &HeaderValue) -> bool {
     let Ok(candidate) = candidate.to_str() else { return false };
-    let is_listed = |candidate: &str| origins.iter().any(|allowed| allowed == candidate);
+    let is_listed = |candidate: &str| {
+        listed.iter().any(|allowed| allowed == candidate)
+            || nodes.as_ref().is_some_and(|it| it.is_origin_of_node(candidate))
+    };
     is_listed(candidate) || origin(candidate).is_some_and(|candidate| is_listed(&candidate))
 }
 

@@ -74,7 +74,7 @@ fn service_with(app: &Arc<App>, extra_routes: Router) -> Router {
         rest::with_first_use(rest::router(app.clone(), play::routes(app), has_workbench), app);
     let routes = app.gateway.wrap_routes(routes.merge(extra_routes));
     let routes = rest::with_exclusion(routes, app.readiness.clone());
-    let service = rest::with_cors(rest::with_metrics(routes, app), &app.settings);
+    let service = rest::with_cors(rest::with_metrics(routes, app), &app.settings, Some(app));
     rest::with_path_normalisation(service, app, &play::ROUTES)
 }
 
@@ -141,7 +141,8 @@ pub async fn while_starting<T>(
     settings: &Settings,
     start: impl Future<Output = T>,
 ) -> T {
-    let service = rest::with_cors(rest::starting_router(readiness.clone(), settings), settings);
+    let service =
+        rest::with_cors(rest::starting_router(readiness.clone(), settings), settings, None);
     let started = CancellationToken::new();
     let start = async {
         let result = start.await;
