@@ -295,6 +295,8 @@ impl Draw<'_> {
                         .player,
                 },
             ),
+            14 => (host, Readmit { player: self.player() }),
+            15 => (any, DropHost { wait_ms: self.of([0, 0, 1_000, u64::MAX]) }),
             9 | 10 => {
                 let session = self.session_where(&|key| key.player == player)?;
                 return Some(ChangePrivateRoom { session, change: Return });

@@ -110,6 +110,11 @@ const PRIVATE_ROOM = {
     const { status } = await tab.ask('kickPlayerFromPrivateRoom', target(tab, name))
     if (status === 'SUCCESS') player.kickedFrom = new Set(player.kickedFrom).add(roomCode)
   }),
+  readmit: when(isInRoom, async (tab, name) => {
+    const [player, { roomCode }] = [tab.world.player(name), tab.room.config]
+    const { status } = await tab.ask('kickPlayerFromPrivateRoom', { ...target(tab, name), undo: true })
+    if (status === 'SUCCESS') player.kickedFrom?.delete(roomCode)
+  }),
 }
 
 /**

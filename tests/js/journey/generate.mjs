@@ -80,7 +80,7 @@ const SCENES = [
       }
       const after = dice.pick([
         battle(),
-        [`kick ${host} ${fan}`, `spectate ${fan} ${host}`],
+        [`kick ${host} ${fan}`, `spectate ${fan} ${host}`, `readmit ${host} ${fan}`, `spectate ${fan} ${host}`],
         [`stand ${guest}`, `sit ${fan}`, `prepare ${fan}`, `start ${host}`, `ready ${fan}`, `ready ${host}`],
         [`${dice.pick(['close', 'leave'])} ${host}`],
       ])
