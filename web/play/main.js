@@ -132,9 +132,9 @@ await actions.followLogin()
 await actions.activeGame()
 await guest.resume().catch(error => ['LOGIN_ENDED', 'GUEST_REFUSED'].includes(actions.codeOf(error)) && actions.fail(error))
 await actions.followAddress()
+await showLastBattle()
 // Nobody is waiting for a rematch against a bot.
 const { client } = guest
-if (client?.room && !client.battle && isPractice(client.room)) await client.leaveRoom().catch(ignore)
-await showLastBattle()
+if (client?.room && !client.battle && !page.state.status.battle && isPractice(client.room)) await client.leaveRoom().catch(ignore)
 await pause(0)
 dispatch({ type: 'phase', phase: 'ready' })

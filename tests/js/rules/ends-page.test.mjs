@@ -46,7 +46,7 @@ test('a player of the built-in game who closes the tab has not given up, and ret
   const bobs = bob.context()
   await bob.close()
   await sees(ann, '#reason', 'Bob did not reconnect in time.')
-  await assertSurvivesReload(ann, '.ours h2')
+  await assertSurvivesReload(ann, '.ours h2, #log .heading')
   const back = await openTab(bobs, `${node.url}/play/`)
   await sees(back, '#end', /You have lost\s*You did not reconnect in time/)
   await sees(back, '.theirs .owner', 'Ann')
