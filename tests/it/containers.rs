@@ -67,6 +67,23 @@ async fn slow_spectators_are_disconnected_before_memory_runs_out_and_nobody_else
 }
 
 #[tokio::test]
+async fn spectators_that_do_not_fit_are_refused_and_evict_nobody() {
+    let Some((_group, server, battle)) = battle_with_little_memory().await else { return };
+    let watch = [json!({"battleRoomId": battle.room})];
+    let mut spectators = Vec::new();
+    loop {
+        assert!(spectators.len() < 40, "32 MiB do not hold so many views");
+        let (_, spectator) = connected_guest(&server).await;
+        if spectator.request("joinSpectateBattle", &watch).await["code"] == "JOIN_FAILED" {
+            break;
+        }
+        spectators.push(spectator);
+    }
+    assert_goes_on(&battle).await;
+    assert!(spectators.len() > 20 && !server.has_logged(EVICTION));
+}
+
+#[tokio::test]
 async fn unread_responses_count_towards_the_memory_for_clients() {
     let Some((_group, server, battle)) = battle_with_little_memory().await else { return };
     let polling =

@@ -41,6 +41,10 @@ impl Ledger {
         Self { bound, total, accounts: Mutex::new(BTreeMap::new()), evicting: Mutex::new(()) }
     }
 
+    fn accounts(&self) -> Vec<Arc<Account>> {
+        self.accounts.lock().values().filter_map(Weak::upgrade).collect()
+    }
+
     fn enforce(&self) {
         let bound = self.bound.load(Relaxed);
         if self.total.load(Relaxed) <= bound {
@@ -48,9 +52,7 @@ impl Ledger {
         }
         let Some(_evicting) = self.evicting.try_lock() else { return };
         log_limited!(warn, ""; bytes = bound, "the memory for clients is used up; disconnecting the slowest");
-        let mut accounts: Vec<_> =
-            self.accounts.lock().values().filter_map(Weak::upgrade).collect();
-        let now = Instant::now();
+        let (mut accounts, now) = (self.accounts(), Instant::now());
         accounts.sort_by_cached_key(|it| Reverse(it.state.lock().weight(now)));
         let is_above = |_: &_| self.total.load(Relaxed) > bound - bound / FREED_DIVISOR;
         accounts.iter().take_while(is_above).for_each(|it| it.evict());
@@ -103,6 +105,19 @@ impl Account {
         }
         state.on_eviction.reserve_exact(1);
         state.on_eviction.push(Box::new(free));
+    }
+
+    /// Whether clients that need this many bytes leave room for this one. They may take half the bound, because a message
+    /// both waits and is kept. Without this limit they would evict each other, and return, for ever.
+    pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
+        let (needed, ledger) = (bytes.saturating_sub(ALLOWANCE_BYTES), self.ledger);
+        let half = ledger.bound.load(Relaxed) / 2;
+        if ledger.total.load(Relaxed) + needed <= half || self.state.lock().kept >= bytes {
+            return true;
+        }
+        // A client that holds more is evicted first, and so cannot keep others out.
+        let held = ledger.accounts().into_iter().map(|it| it.state.lock().counted().min(needed));
+        held.sum::<usize>() + needed <= half
     }
 
     /// Counts bytes that wait. Returns `false` if this account had been evicted.
@@ -211,5 +226,19 @@ mod tests {
 
         drop((slow, idle, prompt, small));
         assert_eq!((LEDGER.total.load(Relaxed), LEDGER.accounts.lock().len()), (0, 0));
+    }
+
+    #[test]
+    fn client_that_holds_much_takes_the_room_of_only_one() {
+        const UNIT: usize = 100 * ALLOWANCE_BYTES;
+        static LEDGER: Ledger = Ledger::new(8 * UNIT);
+        let [large, a, b, c, last] =
+            [(); 5].map(|()| Arc::new(Account { ledger: &LEDGER, state: Mutex::default() }));
+        large.keep(4 * UNIT);
+        for account in [&a, &b, &c] {
+            assert!(account.has_room_for(UNIT));
+            account.keep(UNIT);
+        }
+        assert!(!last.has_room_for(UNIT) && last.has_room_for(UNIT / 2) && a.has_room_for(UNIT));
     }
 }

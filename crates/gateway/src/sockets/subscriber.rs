@@ -114,6 +114,10 @@ impl Socket for LocalSocket {
         }
     }
 
+    fn has_room_for(&self, bytes: usize) -> bool {
+        self.send_queue.traffic.account.has_room_for(bytes)
+    }
+
     fn is_closed(&self) -> bool {
         self.send_queue.is_closed()
     }

@@ -293,8 +293,15 @@ impl SpectatorReplica {
                 Box::new(move |message| buffer.lock().extend(to_raw_value(message).ok())),
             );
         }
+        let mut bytes = None;
         for (socket, admitted) in std::mem::take(&mut self.waiting) {
             let state = self.current_view();
+            let bytes =
+                *bytes.get_or_insert_with(|| to_raw_value(&state).map_or(0, |it| it.get().len()));
+            if !socket.has_room_for(bytes) {
+                socket.finish_watching(room, || ());
+                continue;
+            }
             socket.while_watching(room, || {
                 socket.notify(Notice::Entered(room, self.feed.replica.setup()));
                 self.feed.replica.send_missed_from(
