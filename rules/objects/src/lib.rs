@@ -1,14 +1,25 @@
 //! Reads and builds plain QuickJS objects and arrays, without running any JavaScript.
 //!
 //! rquickjs gives no access to a property's flags, and so cannot tell a getter or a hidden property from data. This crate
-//! calls the public C interface instead. Only a rules process runs it.
+//! calls the C interface instead. Only a rules process runs it.
 
+use std::cell::RefCell;
 use std::mem::MaybeUninit;
 use std::ptr::{self, NonNull};
+use std::rc::Rc;
 use std::slice;
 
 use rquickjs::atom::PredefinedAtom;
 use rquickjs::{Array, Ctx, Error, Object, Result, Value, qjs};
+use rustc_hash::FxHashMap;
+
+use self::shape::{Shape, ShapeId};
+
+mod shape;
+
+/// Maximum number of shapes that a reader remembers, and of the keys of one.
+const SHAPES_MAX: usize = 1_024;
+const SHAPE_KEYS_MAX: usize = 32;
 
 const ALL_KEYS: i32 = (qjs::JS_GPN_STRING_MASK | qjs::JS_GPN_SYMBOL_MASK).cast_signed();
 const ORDINARY: i32 = qjs::JS_PROP_C_W_E.cast_signed();
@@ -19,6 +30,8 @@ pub struct Keys<'js> {
     ctx: Ctx<'js>,
     table: NonNull<qjs::JSPropertyEnum>,
     len: u32,
+    /// The shape of mutable objects with these keys.
+    shape: Option<Shape<'js>>,
 }
 
 impl<'js> Keys<'js> {
@@ -31,14 +44,23 @@ impl<'js> Keys<'js> {
             qjs::JS_GetOwnPropertyNames(ctx, &raw mut table, &raw mut len, object, ALL_KEYS);
         }
         // The table stays null after a failure.
-        Ok(Self { table: NonNull::new(table).ok_or(Error::Exception)?, ctx: ctx.clone(), len })
+        let table = NonNull::new(table).ok_or(Error::Exception)?;
+        Ok(Self { table, ctx: ctx.clone(), len, shape: None })
     }
 
-    /// Whether these are an object's keys, in order.
+    /// Whether a value is a plain object, none of it frozen, with exactly these keys and values. It is much quicker than
+    /// [`Reader::read`], but does not recognise every such object.
     #[inline]
-    fn are_all_of(&self, object: &Value<'js>) -> bool {
-        // Without memory for the keys, the exception is raised again by the caller's next attempt.
-        Self::of(object).is_ok_and(|own| own == *self)
+    pub fn are_those_of<'a>(
+        &self,
+        value: &Value<'js>,
+        values: impl Iterator<Item = &'a Value<'js>>,
+    ) -> bool
+    where
+        'js: 'a,
+    {
+        let are_same = |own: &[qjs::JSValue]| own.iter().zip(values).all(|(a, b)| is_same(a, b));
+        self.shape.as_ref().and_then(|it| it.with_values(value, are_same)) == Some(true)
     }
 
     #[inline]
@@ -64,8 +86,9 @@ impl<'js> Keys<'js> {
 impl PartialEq for Keys<'_> {
     #[inline]
     fn eq(&self, other: &Self) -> bool {
-        self.len == other.len
-            && self.entries().iter().zip(other.entries()).all(|(a, b)| a.atom == b.atom)
+        ptr::eq(self, other)
+            || self.len == other.len
+                && self.entries().iter().zip(other.entries()).all(|(a, b)| a.atom == b.atom)
     }
 }
 
@@ -91,6 +114,17 @@ unsafe fn owned<'js>(ctx: &Ctx<'js>, value: qjs::JSValue) -> Result<Value<'js>> 
     if unsafe { qjs::JS_IsException(value.as_raw()) } { Err(Error::Exception) } else { Ok(value) }
 }
 
+/// Adds a reference to a value that an object holds.
+///
+/// # Safety
+///
+/// The value must be alive, and belong to the context.
+#[inline]
+unsafe fn shared<'js>(ctx: &Ctx<'js>, value: qjs::JSValue) -> Value<'js> {
+    // SAFETY: as the caller promises, and the new reference is ours.
+    unsafe { Value::from_raw(ctx.clone(), qjs::JS_DupValue(ctx.as_raw().as_ptr(), value)) }
+}
+
 /// Adds a reference to a value, for a C function that takes one.
 fn lend(value: &Value<'_>) -> qjs::JSValue {
     // SAFETY: the value belongs to its context.
@@ -100,7 +134,7 @@ fn lend(value: &Value<'_>) -> qjs::JSValue {
 /// What a plain object or array has besides its values.
 pub struct Layout<'js> {
     /// `None` for an array.
-    pub keys: Option<Keys<'js>>,
+    pub keys: Option<Rc<Keys<'js>>>,
     /// Whether nothing of it is frozen, sealed or read-only.
     pub is_mutable: bool,
 }
@@ -145,40 +179,27 @@ fn class_of(value: &Value<'_>) -> qjs::JSClassID {
 pub struct Reader<'js> {
     object: Kind<'js>,
     array: Kind<'js>,
+    shapes: RefCell<FxHashMap<ShapeId, Rc<Keys<'js>>>>,
 }
 
 impl<'js> Reader<'js> {
     /// Creates a reader.
     pub fn new(ctx: &Ctx<'js>) -> Result<Self> {
+        shape::check_version();
         let (object, array) = (Object::new(ctx.clone())?, Array::new(ctx.clone())?);
-        Ok(Self { object: Kind::of(&object)?, array: Kind::of(array.as_object())? })
+        let (object, array) = (Kind::of(&object)?, Kind::of(array.as_object())?);
+        Ok(Self { object, array, shapes: RefCell::default() })
+    }
+
+    /// Releases the keys of the objects that were read so far.
+    pub fn forget_keys(&self) {
+        self.shapes.borrow_mut().clear();
     }
 
     /// Whether plain objects or arrays inherit a `toJSON`.
     pub fn inherits_to_json(&self) -> Result<bool> {
         Ok(self.array.prototype.contains_key(PredefinedAtom::ToJSON)?
             || self.object.prototype.contains_key(PredefinedAtom::ToJSON)?)
-    }
-
-    /// Whether a value is a plain object, none of it frozen, with exactly these keys and values. It is much quicker than
-    /// [`Self::read`].
-    pub fn has_members<'a>(
-        &self,
-        value: &Value<'js>,
-        keys: &Keys<'js>,
-        values: impl Iterator<Item = &'a Value<'js>>,
-    ) -> bool
-    where
-        'js: 'a,
-    {
-        self.object.has(value)
-            && is_extensible(value)
-            && keys.are_all_of(value)
-            && keys.entries().iter().zip(values).all(|(key, known)| {
-                let is_known =
-                    |found: &qjs::JSValue, flags| flags == ORDINARY && is_same(found, known);
-                with_property(value, key.atom, is_known) == Some(true)
-            })
     }
 
     /// Appends the values of an object's properties, or an array's items.
@@ -190,6 +211,9 @@ impl<'js> Reader<'js> {
         value: &Value<'js>,
         values: &mut Vec<Value<'js>>,
     ) -> Result<Option<Layout<'js>>> {
+        if let Some(keys) = self.read_by_shape(value, values) {
+            return Ok(Some(Layout { keys: Some(keys), is_mutable: true }));
+        }
         let is_array = self.array.has(value);
         if !is_array && !self.object.has(value) {
             return Ok(None);
@@ -214,16 +238,42 @@ impl<'js> Reader<'js> {
         for entry in entries {
             let push = |found: &qjs::JSValue, own_flags| {
                 flags &= own_flags;
-                // SAFETY: the value is alive and belongs to the context, and the new reference is ours.
-                values.push(unsafe {
-                    Value::from_raw(ctx.clone(), qjs::JS_DupValue(ctx.as_raw().as_ptr(), *found))
-                });
+                // SAFETY: the value is alive, and belongs to the context.
+                values.push(unsafe { shared(ctx, *found) });
             };
             with_property(value, entry.atom, push).ok_or(Error::Exception)?;
         }
         let is_mutable = flags == ORDINARY && is_extensible(value);
-        Ok((flags & ENUMERABLE != 0)
-            .then(|| Layout { keys: (!is_array).then_some(keys), is_mutable }))
+        let keys = match is_array {
+            true => None,
+            false if is_mutable && entries.len() <= SHAPE_KEYS_MAX => Some(self.remember(keys)?),
+            false => Some(Rc::new(keys)),
+        };
+        Ok((flags & ENUMERABLE != 0).then_some(Layout { keys, is_mutable }))
+    }
+
+    /// Like [`Self::read`], for an object of a known shape.
+    #[inline]
+    fn read_by_shape(
+        &self,
+        value: &Value<'js>,
+        values: &mut Vec<Value<'js>>,
+    ) -> Option<Rc<Keys<'js>>> {
+        let keys = self.shapes.borrow().get(&ShapeId::of(value)?)?.clone();
+        // SAFETY: the object holds its values, which belong to its context.
+        let share = |own: &qjs::JSValue| unsafe { shared(value.ctx(), *own) };
+        keys.shape.as_ref()?.with_values(value, |own| values.extend(own.iter().map(share)))?;
+        Some(keys)
+    }
+
+    fn remember(&self, mut keys: Keys<'js>) -> Result<Rc<Keys<'js>>> {
+        let shape = Shape::new(&keys)?;
+        let (id, mut shapes) = (shape.id(), self.shapes.borrow_mut());
+        if shapes.len() == SHAPES_MAX {
+            shapes.clear();
+        }
+        keys.shape = Some(shape);
+        Ok(shapes.entry(id).or_insert_with(|| Rc::new(keys)).clone())
     }
 }
 

@@ -125,6 +125,7 @@ impl<'js> JsonWriter<'js> {
     pub(super) fn forget(&mut self, battle: u64) {
         let documents = self.documents.remove(&battle).unwrap_or_default();
         self.values -= documents.iter().map(|it| it.values).sum::<usize>();
+        self.reader.forget_keys();
     }
 }
 

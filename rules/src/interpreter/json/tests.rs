@@ -167,3 +167,28 @@ fn documents_of_all_battles_share_one_bound() {
         assert!(writer.write(&value, (2, "0".into()), Purpose::Text).is_some());
     });
 }
+
+#[test]
+fn object_of_a_known_shape_is_read_again_after_any_change() {
+    for change in [
+        "cell.b = 3",
+        "cell.c = 3",
+        "delete cell.a",
+        "delete cell.a; cell.a = 1",
+        "Object.defineProperty(cell, 'a', { get: () => 7 })",
+        "Object.defineProperty(cell, 'a', { enumerable: false })",
+        "Object.setPrototypeOf(cell, { toJSON: () => 7 })",
+        "state[1] = Object.assign(Object.setPrototypeOf(new Number(7), Object.prototype), cell)",
+    ] {
+        with_writer(|ctx, writer| {
+            let state = ctx.eval("var cell = { a: 1, b: 2 }, state = [{ ...cell }, cell]; state");
+            let state: Value<'_> = state.unwrap();
+            write(writer, &state, Purpose::Text).unwrap();
+            ctx.eval::<Value<'_>, _>(change).unwrap();
+            let expected = text_of(&ctx.json_stringify(state.clone()).unwrap().unwrap());
+            let written = write(writer, &state, Purpose::Text).map(|(text, _)| text_of(&text));
+            assert!(written.as_ref().is_none_or(|it| *it == expected), "{change}: {written:?}");
+            assert_eq!(written.is_some(), !change.contains("Object."), "{change}");
+        });
+    }
+}

@@ -4,6 +4,7 @@
 //! walk that copies gives the same, but reuses each object of the last copy that is unchanged and still at its place.
 
 use std::cmp::Ordering;
+use std::rc::Rc;
 
 use rquickjs::{Ctx, Value};
 use serverv2_objects::{Keys, Layout, Reader, build};
@@ -26,7 +27,7 @@ pub(super) struct Known<'js> {
 #[derive(Default)]
 struct Members<'js> {
     /// `None` for an array.
-    keys: Option<Keys<'js>>,
+    keys: Option<Rc<Keys<'js>>>,
     all: Vec<Known<'js>>,
     /// Whether every member has a text, and none is an array or object.
     is_flat: bool,
@@ -119,7 +120,7 @@ impl<'a, 'js> Walk<'a, 'js> {
         // Most of a large document is small objects that have not changed.
         if let Some(Members { keys: Some(keys), all, is_flat: true }) = known.inner.as_deref()
             && (is_identical || !self.copies)
-            && self.reader.has_members(value, keys, all.iter().map(Known::value))
+            && keys.are_those_of(value, all.iter().map(Known::value))
         {
             self.values += all.len();
             if !is_identical {
@@ -187,7 +188,7 @@ impl<'a, 'js> Walk<'a, 'js> {
         require(len as usize <= DOCUMENT_BYTES_MAX)?;
         is_reused &= self.patch.changes() == changes;
         known.value = match self.copies && !is_reused {
-            true => build(object.ctx(), keys.as_ref(), all.iter().map(Known::value))?,
+            true => build(object.ctx(), keys.as_deref(), all.iter().map(Known::value))?,
             false => object.clone(),
         };
         Ok(is_reused)
@@ -241,7 +242,12 @@ impl<'js> Members<'js> {
     /// Gives each new value an old member to be compared with, in order. Any choice is right, and a good one makes the patch
     /// short. Returns `false` if the keys or the number of items are as they were, and nothing has moved.
     #[inline]
-    fn align(&mut self, ctx: &Ctx<'js>, keys: Option<Keys<'js>>, values: &[Value<'js>]) -> bool {
+    fn align(
+        &mut self,
+        ctx: &Ctx<'js>,
+        keys: Option<Rc<Keys<'js>>>,
+        values: &[Value<'js>],
+    ) -> bool {
         let is_moved =
             |(old, new): (&Known<'js>, &Value<'js>)| new.is_object() && old.value != *new;
         let stays = self.keys == keys
@@ -254,7 +260,7 @@ impl<'js> Members<'js> {
     }
 
     /// Follows members that were removed or inserted in one place, or singly anywhere.
-    fn realign(&mut self, ctx: &Ctx<'js>, keys: Option<Keys<'js>>, values: &[Value<'js>]) {
+    fn realign(&mut self, ctx: &Ctx<'js>, keys: Option<Rc<Keys<'js>>>, values: &[Value<'js>]) {
         let old_keys = std::mem::replace(&mut self.keys, keys);
         let mut old = std::mem::replace(&mut self.all, Vec::with_capacity(values.len()));
         let mut next = 0;
