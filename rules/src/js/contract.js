@@ -381,7 +381,7 @@
     warn,
 
     /** @returns {string[]} The warnings since this was last called. */
-    takeWarnings: () => warnings.splice(0),
+    takeWarnings: () => (warnings.length === 0 ? [] : warnings.splice(0)),
 
     /** Finds and checks the rules of a bundle. @param {any[]} exported */
     readExports(exported) {

@@ -85,7 +85,7 @@
   }
 
   /** The functions that have a random stream of their own, so that what they show reveals nothing that the battle draws. */
-  const OBSERVERS = ['view', 'changes', 'validate', 'suggest', 'save'];
+  const NONCES = { __proto__: null, view: 2, changes: 3, validate: 4, suggest: 5, save: 6 };
   /** The key of the current call, in hexadecimal. Its length selects the generator. */
   let hexKey = '00000001000000020000000300000004';
   /** @typedef {number | (() => number)} Stream Only its nonce until the first draw, because most calls draw nothing. */
@@ -180,6 +180,7 @@
       now = time;
       hexKey = seed;
       stream = 0;
+      if (lines.length === 0) return;
       lines = [];
       counts.clear();
     },
@@ -187,7 +188,7 @@
     /** Switches to a scratch random stream for a function of the rules. @param {string} name @returns {Stream} The stream to restore. */
     forkRandom(name) {
       const saved = stream;
-      stream = OBSERVERS.indexOf(name) + 2;
+      stream = NONCES[name] ?? 1;
       return saved;
     },
 

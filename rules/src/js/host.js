@@ -460,6 +460,18 @@
     if (!call.request.lenient) call.unsound ??= contract.findLoss(value, what, isRevived ? tell : null);
   }
 
+  /** The JSON of a list's items in one piece, which is far quicker. Null if each needs a closer look. @param {any} choices */
+  function plainItemsJson(choices) {
+    if (choices.length === 0) return [];
+    if (!call.request.lazy || choices.toJSON !== undefined) return null;
+    try {
+      const text = stringify(choices);
+      return text.includes('null') || choices.some(forms.isForm) ? null : [text.slice(1, -1)];
+    } catch {
+      return null;
+    }
+  }
+
   /** How the battle stands and what each seat may choose. @param {unknown} state @returns {Steps} */
   function* outcome(state) {
     const { timedOut } = battles.get(call.request.battle);
@@ -478,11 +490,11 @@
     const offers = [];
     /** What `choices` and `optional` have returned for each seat in turn. */
     const entries = [];
-    for (const at of call.schemas.keys()) {
+    for (let at = 0; at < call.schemas.length; at += 1) {
       const choices = contract.readList(yield* query('choices', state, at), 'choices');
-      const texts = choices.map((choice) => (forms.isForm(choice) ? offerForm(choice, at) : json(choice, 'a choice', 'returned')));
+      const texts = plainItemsJson(choices) ?? choices.map((choice) => (forms.isForm(choice) ? offerForm(choice, at) : json(choice, 'a choice', 'returned')));
       const optional = loaded.about.optional ? contract.readList(yield* query('optional', state, at), 'optional') : [];
-      offers.push(texts.concat(optional.map(optionalJson)));
+      offers.push(optional.length === 0 ? texts : texts.concat(optional.map(optionalJson)));
       entries.push(choices, optional);
     }
     const listed = offers.join('],[');
