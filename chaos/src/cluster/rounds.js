@@ -1,10 +1,12 @@
 // A game that produces evidence. Both players choose in each round, and the rules accept a choice that names any round.
 // Each player has a secret, which is in their view, their form and their private messages.
 
-/** @typedef {{ players: string[], round: number, chosen: boolean[], scores: number[] }} State */
+/** @typedef {{ players: string[], round: number, chosen: boolean[], scores: number[], board: { seat: number | null }[] }} State */
 /** @typedef {(to: number | 'all', type: string, data: object) => void} Tell */
 
 const ROUNDS = 12
+/** Enough for the log and the relay to carry patches. */
+const CELLS = 100
 
 /** @type {(state: State, seat: number) => string} */
 const secret = (state, seat) => `secret:${state.players[seat]}:${state.round}`
@@ -13,7 +15,13 @@ export const rules = {
   replicate: 'choices',
 
   /** @type {(players: { id: string }[]) => State} */
-  start: players => ({ players: players.map(it => it.id), round: 1, chosen: [false, false], scores: [0, 0] }),
+  start: players => ({
+    players: players.map(it => it.id),
+    round: 1,
+    chosen: [false, false],
+    scores: [0, 0],
+    board: Array.from({ length: CELLS }, () => ({ seat: null })),
+  }),
 
   /** @type {(state: State, seat: number) => object[]} */
   choices(state, seat) {
@@ -30,6 +38,7 @@ export const rules = {
   choose(state, seat, { tag }, tell) {
     state.chosen[seat] = true
     state.scores[seat] += Math.floor(Math.random() * 100)
+    state.board[state.scores[seat] % CELLS].seat = seat
     tell(1 - seat, 'private', { secret: secret(state, 1 - seat) })
     tell('all', 'played', { seat, tag, score: state.scores[seat] })
     if (state.chosen.every(Boolean)) Object.assign(state, { round: state.round + 1, chosen: [false, false] })
@@ -42,6 +51,7 @@ export const rules = {
   view: (state, viewer) => ({
     round: state.round,
     scores: state.scores,
+    board: state.board,
     secret: typeof viewer === 'number' ? secret(state, viewer) : null,
   }),
 }
