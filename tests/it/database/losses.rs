@@ -1,9 +1,13 @@
 //! Failovers to a server that lacks the latest transactions. `personal/erasure.rs` has the one that loses an erasure.
 
+use serde_json::{Value, json};
+
+use super::{BIND, check, code, post, with_code};
+use crate::control::{run_cli, success_output};
 use crate::harness::fault_proxy::FaultProxy;
 use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::Options;
-use crate::harness::{TestBattle, eventually};
+use crate::harness::{ClientBuilder, Http, Server, TestBattle, eventually, guest};
 use crate::reports::surrender;
 
 /// Selects all that the database has about battles, except for their messages.
@@ -52,4 +56,101 @@ async fn lost_results_reports_and_ratings_are_written_again() {
     assert_eq!(database.sql(BATTLES), expected);
     let why = database.sql("select distinct metadata->>'battleMessages' from battle_records");
     assert_eq!(why, "missing: lost by the database");
+}
+
+const SECRET: &str = "7d1f0c9ab35e48d2a6c4e8f1b0937a5c2e6d4f8a1b3c5d7e9f0a2b4c6d8e1f35";
+
+/// Logs in a studio's user, and returns their player id.
+async fn log_in(server: &Server, external_id: &str) -> String {
+    let login = Http::post(server, "/api/v1/external-login");
+    let login = login.header("authorization", &format!("Bearer {SECRET}"));
+    let response = login.json(&json!({"externalId": external_id})).send().await;
+    assert_eq!(response.status, 200, "{response:?}");
+    text(&response.json()["data"]["playerId"])
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().expect("a string").to_owned()
+}
+
+/// Waits until the database has a copy of this player's protection, and the mark that it has all.
+async fn wait_until_copied(database: &Database, player: &str) {
+    let sql = format!(
+        "select count(*) from serverv2.requests copy, serverv2.requests mark \
+         where copy.key = 'guest {player}' and mark.key = 'complete' and mark.kind >= copy.kind"
+    );
+    eventually("the copy", async || database.sql(&sql), |count| count == "1").await;
+}
+
+#[tokio::test]
+async fn lost_external_ids_are_written_again_and_outlive_the_cluster() {
+    let mut old = Postgres::start().await;
+    let database = old.database();
+    let proxy = FaultProxy::to(old.port()).await;
+    let options = || Server::with("EXTERNAL_LOGIN_SECRET", SECRET);
+    let mut server = database.through(proxy.port).configure(options()).start().await;
+    let deleted = log_in(&server, "deleted").await;
+    wait_until_copied(&database, &deleted).await;
+    // A row that an operator has deleted is not lost.
+    database.sql("delete from players");
+
+    old.stop();
+    let new = old.copy().await;
+    old.start_again().await;
+    let is_back = async || check(&server, &deleted).await.status;
+    eventually("the database", is_back, |status| *status == 404).await;
+    let late = log_in(&server, "late").await;
+    wait_until_copied(&database, &late).await;
+
+    old.kill();
+    proxy.redirect_to(new.port());
+    let database = database.through(new.port());
+    wait_until_copied(&database, &late).await;
+    assert_eq!(database.sql("select id from players"), late);
+
+    server.kill9();
+    let server = database.take_over(database.configure(options())).start().await;
+    assert_eq!(log_in(&server, "late").await, late);
+}
+
+#[tokio::test]
+async fn players_whose_rows_are_lost_play_on_and_are_no_easier_to_impersonate() {
+    let mut old = Postgres::start().await;
+    let database = old.database();
+    let proxy = FaultProxy::to(old.port()).await;
+    let mut server = database.through(proxy.port).configure(Options::default()).start().await;
+    server.kill9();
+    old.stop();
+    let new = old.copy().await;
+    old.start_again().await;
+    server.restart().await;
+    let mut battle = TestBattle::started(&server).await;
+    let (registered, erased) = (guest(&server).await, guest(&server).await);
+    let email = "ann@game.example";
+    let code = code(&server, &database, email, &registered).await;
+    let bound = post(&server, BIND, &with_code(email, &code, &registered)).await.json();
+    let token = text(&bound["auth"]["accessToken"]);
+    let claimed = post(&server, "/api/v1/auth/claim-guest", &json!({"playerId": erased})).await;
+    assert_eq!(claimed.status, 200, "{claimed:?}");
+    success_output(&run_cli(&server, &["player", "erase", &erased, "--yes"]).await);
+    let name = format!("select name from players where id = '{}'", battle.a.id);
+    let expected_name = database.sql(&name);
+
+    // The restart empties the node's cache of accounts.
+    server.kill9();
+    proxy.redirect_to(new.port());
+    server.restart().await;
+    let database = database.through(new.port());
+    battle.a.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
+    battle.a.client.resume().await;
+    battle.b.client.resume().await;
+    assert_eq!(database.sql(&name), expected_name);
+    surrender(&battle.a, &battle.b).await;
+
+    let by_id = ClientBuilder::player(&server, &registered).try_open().await;
+    assert!(by_id.is_err_and(|refusal| refusal.contains("TOKEN_REQUIRED")));
+    ClientBuilder::player(&server, &registered).token(&token).open().await;
+    check(&server, &erased).await.assert_error(404, "PLAYER_NOT_FOUND", None);
+    assert_eq!(database.sql("select count(*) from players"), "3");
 }

@@ -68,14 +68,16 @@ impl Service {
         {
             return Ok(seated);
         }
-        let Some(player) = found? else {
-            let name =
-                name.map_or_else(|| format!("Player {}", &id.as_str()[..8]).into(), |it| it.0);
-            return match self.accounts.create_guest(CreatePlayer { player: id, name }, None).await {
-                Ok(created) => Ok(created),
-                // A concurrent call may have created it.
-                Err(error) => Ok(self.accounts.player(id).await.ok().flatten().ok_or(error)?),
-            };
+        let player = if let Some(player) = found? {
+            player
+        } else {
+            let unnamed = || format!("Player {}", &id.as_str()[..8]).into();
+            let name = name.as_ref().map_or_else(unnamed, |it| it.0.clone());
+            match self.accounts.create_guest(CreatePlayer { player: id, name }, None).await {
+                Ok(created) => return Ok(created),
+                // A concurrent call or a repair may have created it.
+                Err(error) => self.accounts.player(id).await.ok().flatten().ok_or(error)?,
+            }
         };
         match name.filter(|name| name.0 != player.name) {
             Some(name) => self.rename(id, name, None).await,

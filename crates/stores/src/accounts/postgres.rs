@@ -21,9 +21,9 @@ use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
-    Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, LinkPlayer,
-    OpenExternalSession, OpenSession, Player, PlayerId, RefreshExternalTokens, RefreshTokens,
-    Rejection, RenamePlayer, ScopedKey, TokenLifetimes, VisitsView, external_id,
+    Command, CreatePlayer, Email, IssueTokens, Issued, LinkPlayer, OpenExternalSession,
+    OpenSession, Player, PlayerId, ProtectGuest, RefreshExternalTokens, RefreshTokens, Rejection,
+    RenamePlayer, ScopedKey, TokenLifetimes, external_id,
 };
 use serverv2_raft::Cluster;
 use tokio::sync::Semaphore;
@@ -44,6 +44,7 @@ pub(crate) mod error;
 pub(super) mod expiry;
 mod exposure;
 pub(crate) mod links;
+pub(crate) mod lost;
 pub(crate) mod marks;
 mod migrations;
 mod open;
@@ -176,13 +177,8 @@ impl PostgresAccounts {
         self.database.query(work).await
     }
 
-    /// Returns whether a row with this id is not an account: a placeholder, or a player who is being erased or has
-    /// expired.
     fn is_erased(&self, id: PlayerId) -> bool {
-        let is_listed = self.cluster.read(|_, records| {
-            ErasuresView::new(records).contains(id) || VisitsView::new(records).is_expiring(id)
-        });
-        id.is_erased() || is_listed.value
+        self.cluster.read(|_, records| lost::is_erased(records, id)).value
     }
 
     /// Issues the first token pair to a client that has proved to be this player.
@@ -201,7 +197,7 @@ impl Accounts for PostgresAccounts {
         if self.is_erased(id) {
             return Box::pin(async { Ok(None) });
         }
-        Box::pin(self.query(move |_| players::by_id(&self.database.pool, id)))
+        Box::pin(self.query(move |_| lost::find_or_restore(&self.database.pool, &self.cluster, id)))
     }
 
     fn player_for_auth(&self, id: PlayerId) -> StoreFuture<'_, Option<Player>> {
@@ -379,7 +375,11 @@ impl Accounts for PostgresAccounts {
     fn store_link<'a>(&'a self, player: PlayerId, external_id: &'a str) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             let link = [LinkPlayer { player, external_id: external_id.into() }];
-            self.query(|_| links::put(&self.database.pool, &link)).await
+            if self.query(|_| links::put(&self.database.pool, &link)).await? {
+                // The database gets this protection after the link, so the leader notices if it loses the link.
+                self.cluster.propose(ProtectGuest { player }, None).await?;
+            }
+            Ok(())
         })
     }
 

@@ -97,7 +97,7 @@ impl PostgresReports {
 
     /// Inserts the row for a battle that has started, unless it exists.
     pub(crate) async fn open(&self, row: &ReportRow) -> Result<(), StoreError> {
-        self.database.query(|_| write::open(&self.database.pool, row)).await
+        self.database.query(|_| write::open(&self.database.pool, &self.cluster, row)).await
     }
 
     /// Writes a battle's outcome with the observer's messages, or the reason why they are missing. Another node may
@@ -112,7 +112,8 @@ impl PostgresReports {
         let body = body.map_err(|reason| reason.to_string());
         let body = body.as_ref().copied().map_err(String::as_str);
         // This timeout is longer than a request's, because no client is waiting.
-        let close = |_| Box::pin(write::close(&self.database.pool, row, body, error));
+        let close =
+            |_| Box::pin(write::close(&self.database.pool, &self.cluster, row, body, error));
         let written = self.database.query_with_timeout(CLOSE_TIMEOUT, close).await;
         if matches!(written, Err(StoreError::Failed)) {
             self.check_tables().await;

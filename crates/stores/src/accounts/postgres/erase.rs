@@ -40,6 +40,7 @@ pub(crate) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
     let id = player.to_string();
     let mut tx = pool.begin().await?;
     tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
+    tx.run(super::lost::EXCLUDE_RESTORES, &[]).await?;
     let mut battles = 0;
     for (seat, side) in Seat::ALL.into_iter().zip(["player_a", "player_b"]) {
         battles += anonymise_battles(&mut tx, &id, seat, side).await?;

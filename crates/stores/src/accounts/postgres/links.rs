@@ -43,8 +43,9 @@ pub(crate) async fn page(pool: &Arc<PgPool>, after: &str) -> Result<Vec<LinkPlay
     select(pool, concat!(select_links!(), " and r.key > $1 order by r.key limit 1000"), after).await
 }
 
-/// Stores links, except those whose player has been erased meanwhile. Each player may be named only once.
-pub(crate) async fn put(pool: &Arc<PgPool>, links: &[LinkPlayer]) -> Result<(), QueryError> {
+/// Stores links, except those whose player has been erased meanwhile. Each player may be named only once. Returns whether any
+/// was new.
+pub(crate) async fn put(pool: &Arc<PgPool>, links: &[LinkPlayer]) -> Result<bool, QueryError> {
     let sql = "insert into serverv2.requests as r (scope, key, kind, player, at) \
                select 'external id', links.external_id, 'link', convert_to(id, 'UTF8'), 'infinity' \
                from unnest($1::text[], $2::text[]) as links (external_id, id) join players using (id) \
@@ -52,7 +53,7 @@ pub(crate) async fn put(pool: &Arc<PgPool>, links: &[LinkPlayer]) -> Result<(), 
     let (external_ids, players): (Vec<_>, Vec<_>) =
         links.iter().map(|it| (it.external_id.to_string(), it.player.to_string())).unzip();
     let mut tx = pool.begin().await?;
-    tx.run(sql, &[external_ids.into(), players.into()]).await?;
+    let written = tx.run(sql, &[external_ids.into(), players.into()]).await?;
     tx.commit().await?;
-    Ok(())
+    Ok(written > 0)
 }

@@ -67,14 +67,6 @@ pub(super) async fn find_by_email(
     query_player(tx, sql, email.as_str()).await
 }
 
-/// Runs [`find`] in its own transaction.
-pub(super) async fn by_id(pool: &Arc<PgPool>, id: PlayerId) -> Result<Option<Player>, QueryError> {
-    let mut tx = pool.begin().await?;
-    let found = find(&mut tx, id).await?;
-    tx.end_read_only();
-    Ok(found)
-}
-
 /// Runs [`find_by_email`] in its own transaction.
 pub(super) async fn by_email_address(
     pool: &Arc<PgPool>,

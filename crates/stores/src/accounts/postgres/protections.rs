@@ -12,8 +12,10 @@ use std::sync::Arc;
 
 use serverv2_machine::limits::RESULT_MS;
 use serverv2_machine::{PlayerId, Protection};
+use serverv2_raft::Cluster;
 
 use super::error::QueryError;
+use super::lost;
 use super::pool::{PgPool, PgTransaction, SET_SCAN_TIMEOUT};
 
 /// Returns the Unix time in milliseconds until which a protection is in force. Without an end, it is [`i64::MAX`].
@@ -31,6 +33,7 @@ fn end_ms(protection: &Protection) -> i64 {
 /// if they follow it without a gap.
 pub(crate) async fn write(
     pool: &Arc<PgPool>,
+    cluster: &Cluster,
     changes: &[(u64, Protection)],
     previous: Option<u64>,
 ) -> Result<(), QueryError> {
@@ -50,6 +53,8 @@ pub(crate) async fn write(
         RESULT_MS.cast_signed().into(),
     ];
     let mut tx = pool.begin().await?;
+    let players: Vec<_> = changes.iter().flat_map(|(_, it)| it.players()).collect();
+    lost::restore(&mut tx, cluster, &players).await?;
     tx.run(sql, &values).await?;
     if let Some((previous, (last, _))) = previous.zip(changes.last()) {
         let sql = "update serverv2.requests set kind = $2, player = convert_to($2, 'UTF8') \

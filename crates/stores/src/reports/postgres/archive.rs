@@ -74,7 +74,9 @@ impl PostgresReports {
                 .value;
             let Some(&(last, _)) = waiting.last() else { return Ok(()) };
             self.database
-                .query(|_| protections::write(&self.database.pool, &waiting, Some(stored)))
+                .query(|_| {
+                    protections::write(&self.database.pool, &self.cluster, &waiting, Some(stored))
+                })
                 .await?;
             self.cluster.propose(MarkArchived { results: 0, protections: last }, None).await?;
             if waiting.len() < RESTORED_MAX {
@@ -117,13 +119,15 @@ impl PostgresReports {
             (page.into_iter().map(|it| (version, it)).collect::<Vec<_>>(), linked)
         });
         let (page, linked) = page.value;
+        if progress.last.is_none() {
+            return self.database.query(|_| protections::mark_complete(pool, stored)).await;
+        }
+        // This brings back the rows of lost players, which their links need.
+        self.database.query(|_| protections::write(pool, &self.cluster, &page, None)).await?;
         if !linked.is_empty() {
             self.database.query(|_| links::put(pool, &linked)).await?;
         }
-        match progress.last {
-            Some(_) => self.database.query(|_| protections::write(pool, &page, None)).await,
-            None => self.database.query(|_| protections::mark_complete(pool, stored)).await,
-        }
+        Ok(())
     }
 
     async fn archive_results(&self) -> Result<(), StoreError> {

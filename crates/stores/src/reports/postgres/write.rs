@@ -8,11 +8,12 @@ use serde_json::json;
 use serverv2_machine::{
     MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Score, Seats,
 };
+use serverv2_raft::Cluster;
 
 use super::seats;
-use crate::accounts::postgres::erase;
 use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::{PgPool, PgTransaction};
+use crate::accounts::postgres::{erase, lost};
 use crate::reports::{Report, ReportBody, ReportMetadata, rules_failed};
 
 /// Timeout for writing a battle's outcome, which may be several megabytes.
@@ -63,11 +64,16 @@ fn seconds(ms: u64) -> f64 {
     ms as f64 / 1_000.0
 }
 
-pub(super) async fn open(pool: &Arc<PgPool>, row: &ReportRow) -> Result<(), QueryError> {
+pub(super) async fn open(
+    pool: &Arc<PgPool>,
+    cluster: &Cluster,
+    row: &ReportRow,
+) -> Result<(), QueryError> {
     let mut tx = pool.begin().await?;
     let mut opened = without_erased(&mut tx, row).await?;
     opened.end = None;
     let report = Report::from_row(&opened, &ReportDetails::default());
+    lost::restore(&mut tx, cluster, row.players.as_slice()).await?;
     ensure_players(&mut tx, &report, "update set last_login_at = now()").await?;
     let [a, b] = &report.sides;
     let sql = "insert into battle_records (id, player_a_id, player_a_name, player_b_id, player_b_name, \
@@ -93,6 +99,7 @@ pub(super) async fn open(pool: &Arc<PgPool>, row: &ReportRow) -> Result<(), Quer
 
 pub(super) async fn close(
     pool: &Arc<PgPool>,
+    cluster: &Cluster,
     (row, details): (&ReportRow, &ReportDetails),
     body: Result<Option<&ReportBody>, &str>,
     error: Option<&str>,
@@ -119,6 +126,7 @@ pub(super) async fn close(
         Ok(Some(body)) => (replace_nul(body.messages.get()), replace_nul(body.final_state.get())),
         Ok(None) | Err(_) => ("[]".to_owned(), "{}".to_owned()),
     };
+    lost::restore(&mut tx, cluster, row.players.as_slice()).await?;
     ensure_players(&mut tx, &report, "nothing").await?;
     let best_placed = match report.seats.len() > 2 {
         true => ", player_a_id = $2, player_a_name = $3, player_b_id = $4, player_b_name = $5",

@@ -13,7 +13,7 @@ use super::is_rejected;
 use crate::accounts::StoreError;
 use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::PgTransaction;
-use crate::accounts::postgres::{marks, results};
+use crate::accounts::postgres::{lost, marks, results};
 use crate::reports::postgres::{CLOSE_TIMEOUT, PostgresReports, ReportWrite, write};
 
 const MARK: &str = "checked battles";
@@ -58,7 +58,6 @@ impl PostgresReports {
             let write = |_| results::write(&self.database.pool, records());
             has_failed |= is_rejected(self.database.query(write).await)?;
         }
-        // Before the ratings, because a report brings back the rows of its players.
         for number in gaps.reports {
             has_failed |= is_rejected(self.rewrite_report(number).await)?;
         }
@@ -95,6 +94,8 @@ impl PostgresReports {
         let next = stored.value.end.clamp(from, from + room);
         let battles = self.results_at(mark.incomplete.iter().copied().chain(from..next));
         let mut gaps = Gaps { has_more: from < next && next < stored.value.end, ..Gaps::default() };
+        let players: Vec<_> = battles.iter().flat_map(|(_, it)| it.players()).collect();
+        let has_restored = lost::restore(&mut tx, &self.cluster, &players).await?;
         if !battles.is_empty() {
             gaps.results = lacking_results(&mut tx, &battles).await?;
             gaps.reports = lacking_reports(&mut tx, &battles, retention).await?;
@@ -102,7 +103,7 @@ impl PostgresReports {
         }
         let incomplete = gaps.results.iter().chain(&gaps.reports).chain(&gaps.ratings);
         let advanced = Mark { next, incomplete: incomplete.copied().collect() };
-        if advanced == mark {
+        if advanced == mark && !has_restored {
             tx.end_read_only();
         } else {
             marks::commit(tx, cluster, MARK, &advanced).await?;
@@ -127,7 +128,9 @@ impl PostgresReports {
         let Some(record) = record.value else { return Ok(()) };
         let (row, details) = record.to_report();
         let body = if record.outcome.is_some() { Err(MESSAGES_LOST) } else { Ok(None) };
-        let close = |_| Box::pin(write::close(&self.database.pool, (&row, &details), body, None));
+        let close = |_| {
+            Box::pin(write::close(&self.database.pool, &self.cluster, (&row, &details), body, None))
+        };
         if self.database.query_with_timeout(CLOSE_TIMEOUT, close).await? == ReportWrite::Written {
             log_limited!(warn, ""; room.id = %record.room, "the database had lost a report; wrote it again without messages");
         }
