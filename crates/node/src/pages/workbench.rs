@@ -149,7 +149,7 @@ async fn watch_rules(
         match local {
             Ok(local) => activate(&app, local).await,
             Err(error) => {
-                warn!(error = error.message, place = error.location, "failed to read the rules")
+                warn!(error = error.message, place = error.location, "failed to read the rules");
             }
         }
     }
