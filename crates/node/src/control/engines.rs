@@ -14,6 +14,8 @@ use crate::app::App;
 
 /// Time after which a page ends, so that a command can show its progress.
 const PAGE_TIME: Duration = Duration::from_secs(1);
+/// Number of reports that are counted in one read. Applying entries is blocked meanwhile.
+const COUNTED_AT_ONCE: usize = 16;
 
 /// Request for one page of the deferred reports.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -62,17 +64,23 @@ pub(super) async fn page(
     while let Some(from) = page.next.filter(|_| started.elapsed() < PAGE_TIME) {
         let found = app.cluster.read(|_, records| {
             let view = ReportsView::new(records);
-            let (number, report) = view.deferred_from(from, 1).pop()?;
-            let engine = view.pending_battle(&report).map(|(setup, _)| setup.pack.engine);
-            Some((number, ReportId::for_room(report.room), engine))
+            let reports =
+                view.deferred_from(from, if render.is_some() { 1 } else { COUNTED_AT_ONCE });
+            Vec::from_iter(reports.into_iter().map(|(number, report)| {
+                let engine = view.pending_battle(&report).map(|(setup, _)| setup.pack.engine);
+                (number, ReportId::for_room(report.room), engine)
+            }))
         });
-        page.next = found.value.as_ref().map(|(number, ..)| number + 1);
-        let Some((_, id, Some(engine))) = found.value else { continue };
-        if render.as_ref().is_some_and(|it| engine.starts_with(it)) && render_report(&app, id).await
-        {
-            page.rendered += 1;
-        } else {
-            page.engines.entry(engine.to_string()).or_default().deferred_reports += 1;
+        page.next = found.value.last().map(|(number, ..)| number + 1);
+        for (_, id, engine) in found.value {
+            let Some(engine) = engine else { continue };
+            if render.as_ref().is_some_and(|it| engine.starts_with(it))
+                && render_report(&app, id).await
+            {
+                page.rendered += 1;
+            } else {
+                page.engines.entry(engine.to_string()).or_default().deferred_reports += 1;
+            }
         }
         tokio::task::yield_now().await;
     }

@@ -7,9 +7,11 @@
 //!
 //! Permanently banned players are left out of all three (`ratings/unranked.rs`).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serverv2_machine::limits::RATINGS_SYNCED_MAX;
 use serverv2_machine::{Machine, PlayerId, RatedBattle, Rating, RatingsView, Records, RuleSetId};
 use serverv2_raft::Cluster;
@@ -34,6 +36,8 @@ const OVERLAY_MAX: usize = 5 * RATINGS_SYNCED_MAX;
 const SAMPLE_SIZE: u64 = 1_000;
 /// Number of sampled ratings read at a time. Applying entries is blocked during a read.
 const SAMPLE_CHUNK: u64 = 50;
+/// How long an estimate from a sample is used. Anybody can ask for the statistics.
+const ESTIMATE_TIME: Duration = Duration::from_secs(10);
 
 /// A player's rating and rank in one rule set.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,11 +83,13 @@ pub struct Ratings {
     cluster: Cluster,
     database: Option<Arc<PostgresReports>>,
     unranked: UnrankedCache,
+    /// The mean rating and number of games, for each rule set with more players than a sample has.
+    estimates: Mutex<BTreeMap<RuleSetId, (Instant, [f64; 2])>>,
 }
 
 impl Ratings {
     pub(super) fn new(cluster: Cluster, database: Option<Arc<PostgresReports>>) -> Self {
-        Self { cluster, database, unranked: UnrankedCache::default() }
+        Self { cluster, database, unranked: UnrankedCache::default(), estimates: Mutex::default() }
     }
 
     /// Returns all of a player's ratings, highest first. While the database is down, ranks consider only players who
@@ -166,18 +172,29 @@ impl Ratings {
             read.value.into_iter().map(|(_, rating)| rating)
         };
         let rating_at = |offset| ratings_from(offset, 1).next().map_or(0, |rating| rating.value);
-        let sample: Vec<Rating> =
-            sample_offsets(players).flat_map(|offset| ratings_from(offset, SAMPLE_CHUNK)).collect();
-        let mean = |number: fn(&Rating) -> u32| {
-            let sum: u64 = sample.iter().map(|rating| u64::from(number(rating))).sum();
-            sum as f64 / sample.len().max(1) as f64
-        };
+        let is_estimate = players > SAMPLE_SIZE;
+        let known = self.estimates.lock().get(rule_set).copied();
+        let known = known.filter(|(at, _)| is_estimate && at.elapsed() < ESTIMATE_TIME);
+        let (_, [average, games]) = known.unwrap_or_else(|| {
+            let sample: Vec<Rating> = sample_offsets(players)
+                .flat_map(|offset| ratings_from(offset, SAMPLE_CHUNK))
+                .collect();
+            let mean = |number: fn(&Rating) -> u32| {
+                let sum: u64 = sample.iter().map(|rating| u64::from(number(rating))).sum();
+                sum as f64 / sample.len().max(1) as f64
+            };
+            let means = (Instant::now(), [mean(|rating| rating.value), mean(Rating::games)]);
+            if is_estimate {
+                self.estimates.lock().insert(rule_set.clone(), means);
+            }
+            means
+        });
         RatingStatistics {
             players,
-            average: mean(|rating| rating.value),
+            average,
             highest: rating_at(0),
             lowest: rating_at(players.saturating_sub(1)),
-            games: (mean(Rating::games) * players as f64).round() as u64,
+            games: (games * players as f64).round() as u64,
         }
     }
 

@@ -8,6 +8,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use futures::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::wall_ms;
 use serverv2_base::text::time::iso_timestamp;
@@ -19,7 +20,7 @@ use serverv2_machine::{
     AssignmentsView, CorrespondenceRow, CorrespondenceView, LogTime, Machine, PlayerId, Records,
     ReportId, ResultRecord, RoomId, RoomView, WallTime, external_id,
 };
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 use utoipa::{IntoParams, ToSchema};
 
 use super::request::{self, NamedPlayer, Refused, RoomInPath, refusal};
@@ -31,6 +32,8 @@ pub(super) const PAGE_MAX: usize = 200;
 const EXAMINED_MAX: usize = 2_000;
 /// Time that a request spends on finding out whose turn it is in live battles.
 const STATUS_BUDGET: Duration = Duration::from_secs(5);
+/// Number of battles that are asked at once. Each may take a round trip to its owner.
+const STATUSES_AT_ONCE: usize = 16;
 
 /// A battle, for the studio's backend.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -239,15 +242,15 @@ impl BackendBattle {
 
 /// Finds out whose turn it is in the live ones of these running battles.
 async fn add_live_turns(app: &App, battles: &mut [BackendBattle]) {
-    let until = Instant::now() + STATUS_BUDGET;
-    for battle in
-        battles.iter_mut().filter(|it| it.is_correspondence == Some(false) && it.result.is_none())
-    {
-        match timeout_at(until, app.service.battle_status(battle.room_id)).await {
-            Ok(status) => status.iter().for_each(|it| battle.set_turn(app, it.seats.as_slice())),
-            Err(_) => return,
+    let added = stream::iter(battles).for_each_concurrent(STATUSES_AT_ONCE, |battle| async move {
+        if battle.is_correspondence == Some(false)
+            && battle.result.is_none()
+            && let Some(status) = app.service.battle_status(battle.room_id).await
+        {
+            battle.set_turn(app, status.seats.as_slice());
         }
-    }
+    });
+    let _ = timeout(STATUS_BUDGET, added).await;
 }
 
 fn page(
