@@ -52,7 +52,10 @@ for (const storage of ['the cluster', 'PostgreSQL']) {
         pages.push(await openConsole(t, browser, node, path))
         await pages.at(-1).getByText('Mallory').first().waitFor()
       }
-      await pages[2].getByText('was banned').first().waitFor()
+      await pages[2].getByText(/^Bob won, .Mallory. was banned$/).waitFor()
+      await pages[2].getByRole('button', { name: 'Bob wins: a player was banned' }).waitFor()
+      pages.push(await openConsole(t, browser, node, `players/${mallory.id}`))
+      await pages[3].getByRole('button', { name: 'Lift the ban…' }).click()
 
       const page = await openConsole(t, browser, node, 'players')
       await page.getByRole('searchbox').fill('Mallory')
@@ -70,6 +73,12 @@ for (const storage of ['the cluster', 'PostgreSQL']) {
       for (const open of [page, ...pages]) await forgets(open, 'Mallory')
       await pages[1].getByText('a player was erased').waitFor()
       await pages[2].getByRole('heading', { name: 'an erased player and Bob' }).waitFor()
+      await pages[2].getByText('Reason: a player was erased').waitFor()
+      for (const [path, name] of [['battles', 'an erased player and Bob'], [`players/${bob.id}`, 'an erased player']]) {
+        await visit(page, path)
+        await page.getByRole('link', { name, exact: true }).waitFor()
+        assert.doesNotMatch(await page.content(), /已注销玩家/)
+      }
       assert.match(node.log, new RegExp(`player ${mallory.id} is banned`))
       assert.doesNotMatch(node.log, /Mallory/)
     })
@@ -152,6 +161,28 @@ for (const storage of ['the cluster', 'PostgreSQL']) {
     }
   })
 }
+
+test('an erased player is named in a battle that others play on, as the question says, until it ends', async t => {
+  const { node, stop } = await startGame()
+  t.after(stop)
+  const players = await connect(node, 'Mallory', 'Ben', 'Cy', 'Di')
+  const room = await meet(players, 'pairs')
+  const page = await openConsole(t, browser, node, `players/${players[0].id}`)
+  await page.getByRole('button', { name: 'Erase…' }).click()
+  await page.getByText('keeps the name until it ends').waitFor()
+  await page.getByRole('dialog').getByRole('textbox').fill('erase')
+  await page.keyboard.press('Enter')
+  await page.getByRole('status').getByText('erased').waitFor()
+  await visit(page, `rooms/${room}`)
+  await page.getByRole('button', { name: 'Mallory leaves or is removed' }).waitFor()
+  players[1].close()
+  await page.getByText(/Mallory has left, Ben is disconnected|to reconnect, Mallory has left/).waitFor()
+  await page.getByRole('button', { name: 'Close the room…' }).click()
+  await page.getByText('Its report will have no moves').waitFor()
+  await page.getByRole('dialog').getByRole('button', { name: 'Close the room' }).click()
+  await page.getByText('This battle has no messages.').waitFor()
+  await forgets(page, 'Mallory')
+})
 
 test('an ended battle keeps its address where reports are disabled', async t => {
   const { node, stop } = await startGame({ ENABLE_BATTLE_REPORTS: 'false' })

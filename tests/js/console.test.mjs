@@ -74,7 +74,7 @@ test('a token that was copied in part is refused, and the next one is accepted',
   }
   await paste(`${url.slice(0, -20)}…`)
   await page.getByRole('alert').getByText('not a whole token').waitFor()
-  await paste(`${url} opens the console until tomorrow`)
+  await paste(`"${url}". opens the console until tomorrow`)
   await page.getByRole('navigation', { name: 'Pages' }).waitFor()
 })
 

@@ -96,6 +96,8 @@ function tell(message, mayName) {
   fading = setTimeout(() => show(told), 8_000)
 }
 
+export const closeQuestion = () => document.querySelector('dialog')?.close()
+
 export const forgetTold = () => told.querySelector('[data-may-name]')?.remove()
 
 /** @param {import('./types.js').ClusterNode} node */
@@ -204,6 +206,7 @@ export function erase(playerId, name, done) {
     means: [
       'The player is locked out, and forfeits any running battle. Their account, email address, statistics and ratings are deleted.',
       'Their battles stay in the lists of their opponents, without a name or messages. A ban stays in force.',
+      'A battle that others play on keeps the name until it ends. `serverv2 erasure finish` aborts such battles.',
       `To keep a copy of their data, first run \`serverv2 player export --id ${playerId}\`.`,
     ],
     warning: 'This cannot be undone.',
@@ -219,7 +222,10 @@ export function erase(playerId, name, done) {
 export function closeRoom(room) {
   confirm({
     title: `Close the room of ${list(room.players.map(seat => seat.playerName || seat.playerId))}?`,
-    means: ['The battle ends immediately, without a winner. Its players can queue again.'],
+    means: [
+      'The battle ends immediately, without a winner. Its players can queue again.',
+      'Its report will have no moves, so read them first.',
+    ],
     yes: 'Close the room',
     path: `rooms/${encodeURIComponent(room.roomId)}/close`,
   })

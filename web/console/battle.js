@@ -79,7 +79,7 @@ async function fromRoom(signal) {
   })
   if (!found) return null
   known.messages = [...known.messages.slice(0, next), ...found.messages]
-  const steps = story(known.messages, found.stateNow, found.players)
+  const steps = story(known.messages, found.stateNow, found.players, found.end?.reason)
   const draw = () => [
     head(found.end ? '#/ended' : '#/rooms', 'Battles', links(found.players)),
     facts(
@@ -106,7 +106,7 @@ async function fromRoom(signal) {
 
 /** @param {import('./types.js').Report} found */
 function fromReport(found) {
-  const steps = story(found.messages, found.state, found.players)
+  const steps = story(found.messages, found.state, found.players, found.result?.reason)
   const draw = () => [
     head('#/battles', 'Reports', links(found.players)),
     facts(
@@ -119,7 +119,8 @@ function fromReport(found) {
       ? viewer(steps)
       : nothing(
           'This battle has no messages.',
-          found.withoutMessages ?? 'They are added shortly after the end, unless the battle was aborted or a player was erased.',
+          found.withoutMessages?.replace(/^(?:missing: )?(.*)$/s, 'Reason: $1') ??
+            'They are added shortly after the end, unless the battle was aborted or a player was erased.',
         ),
   ]
   if (found.endedAt && steps.length > 0) known.over = draw
@@ -151,14 +152,15 @@ const facts = (...items) =>
   )
 
 /**
- * A message, or a call of scripted rules, with the state after it.
+ * A message with the state after it, or a call of scripted rules with the state that it met.
  * @typedef {{name: string, kind: string, raw: unknown, words: () => Child, state: BattleState, turn: number, seats: Seats}} Step
  * @param {Message[]} messages
  * @param {BattleState} now
  * @param {Players} players
+ * @param {string | null} [reason] from the result. The last message says only that a banned or erased player left.
  * @returns {Step[]}
  */
-function story(messages, now, players) {
+function story(messages, now, players, reason) {
   const seats = players.map(({ playerId, playerName }, seat) => ({
     id: now?.$record?.players?.[seat]?.id ?? playerId,
     name: playerName || playerId,
@@ -172,7 +174,7 @@ function story(messages, now, players) {
     name: `message ${raw.sequenceId}`,
     kind: raw.type,
     raw,
-    words: () => tell(raw, state, seats),
+    words: () => tell(raw.type === 'BATTLE_END' && reason ? { ...raw, data: { ...raw.data, reason } } : raw, state, seats),
     state,
     turn,
     seats,

@@ -3,7 +3,7 @@
 import { h, show } from '../web/dom.js'
 import { sign } from '../web/sign.js'
 import { clock, number, prose } from '../web/words.js'
-import { announce, forgetTold } from './actions.js'
+import { announce, closeQuestion, forgetTold } from './actions.js'
 import { ask, forgetToken, keepToken, Refusal, takeToken, token } from './api.js'
 import { forgetBattle, report, room, stop } from './battle.js'
 import { isMissing, label } from './cluster.js'
@@ -65,8 +65,14 @@ async function look() {
     if (!app.me || app.lost) app.me = await ask('me', { signal })
     /** @type {import('./types.js').Overview} */
     const overview = await ask('overview', { signal })
-    if (app.lost || `${overview.erasures}` !== `${app.overview?.erasures}`) forget()
-    const [next] = await Promise.all([view(id, signal).catch(refused), follow(signal)])
+    const isStale = app.lost !== null || `${overview.erasures}` !== `${app.overview?.erasures}`
+    if (isStale) forget()
+    const viewing = view(id, signal).catch(error => {
+      // An open question names the player whose page this was.
+      if (isStale && error.status === 404) closeQuestion()
+      return refused(error)
+    })
+    const [next] = await Promise.all([viewing, follow(signal)])
     app.overview = overview
     app.lost = null
     draw = next
@@ -213,8 +219,8 @@ function login(why) {
   const onsubmit = event => {
     event.preventDefault()
     const text = String(new FormData(event.target).get('token')).trim()
-    // People paste the whole address, too.
-    keepToken(/[#&]token=([^&\s]+)/.exec(text)?.[1] ?? text)
+    // People paste the whole address, too, and the punctuation around it.
+    keepToken((/[#&]token=([^&\s]+)/.exec(text)?.[1] ?? text).replace(/^["'`<(]+|["'`>).,]+$/g, ''))
     look()
   }
   show(

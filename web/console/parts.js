@@ -45,11 +45,16 @@ export const nothing = (what, more) => h('p', { class: 'nothing' }, what, more &
 /** A short word with a dot in the colour of what it means. @param {string} tone @param {Child[]} words */
 export const state = (tone, ...words) => h('span', { class: `state ${tone}` }, words)
 
+export const ERASED = 'an erased player'
+/** @param {string} playerId */
+const isErased = playerId => /^deleted_player_{6}[AB]$/.test(playerId)
+
+/** @param {{playerId: string, playerName: string}} player */
+export const nameOf = ({ playerId, playerName }) => (isErased(playerId) ? ERASED : playerName || playerId)
+
 /** A link to a player's page. The placeholder for an erased player has none. @param {string} playerId @param {string} name */
 export const player = (playerId, name) =>
-  /^deleted_player_{6}[AB]$/.test(playerId)
-    ? h('span', { class: 'soft' }, 'an erased player')
-    : h('a', { href: `#/players/${playerId}` }, h('bdi', null, name || playerId))
+  isErased(playerId) ? h('span', { class: 'soft' }, ERASED) : h('a', { href: `#/players/${playerId}` }, h('bdi', null, name || playerId))
 
 /** How much of something is used. @param {number} part @param {string} [tone] */
 export const meter = (part, tone = '') =>

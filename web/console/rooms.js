@@ -3,7 +3,7 @@
 import { h } from '../web/dom.js'
 import { count, number, span, time } from '../web/words.js'
 import { ask } from './api.js'
-import { choice, nothing, player, state, table } from './parts.js'
+import { choice, nameOf, nothing, player, state, table } from './parts.js'
 import { since } from './state.js'
 import { endReason } from './tell.js'
 
@@ -132,16 +132,14 @@ function pages(offset, total) {
 
 /** @param {{playerId: string, playerName: string}[]} players */
 export const versus = players =>
-  players.map(({ playerId, playerName }, at) => [
-    at > 0 && h('span', { class: 'soft' }, at + 1 < players.length ? ', ' : ' and '),
-    h('bdi', null, playerName || playerId),
-  ])
+  players.map((it, at) => [at > 0 && h('span', { class: 'soft' }, at + 1 < players.length ? ', ' : ' and '), h('bdi', null, nameOf(it))])
 
 /** Who is there. @param {Room} room */
 export function presence(room) {
   const away = room.players.filter(seat => seat.state !== 'here')
   if (away.length === 0) return h('span', { class: 'soft' }, room.state === 'waiting' ? 'About to start' : 'All players connected')
-  return away.map(seat =>
+  return away.map((seat, at) => [
+    at > 0 && ', ',
     state(
       // Being away from a correspondence battle is normal.
       seat.state === 'away' ? 'off' : 'warn',
@@ -149,7 +147,7 @@ export function presence(room) {
       seat.state === 'gone' ? ' has left' : seat.state === 'away' ? ' is away' : ' is disconnected',
       seat.state === 'lost' && seat.graceMs !== null && `, ${span(seat.graceMs)} left to reconnect`,
     ),
-  )
+  ])
 }
 
 /** @type {Record<string, string>} */
@@ -158,10 +156,12 @@ const STATUSES = { no_show: 'never came', left: 'left', timed_out: 'ran out of t
 /** @param {{playerId: string, playerName: string}[]} players @param {import('./types.js').End | null} end */
 export function outcome(players, end) {
   const { winner, reason, places, seats = [] } = end ?? {}
-  const absent = seats.map(({ status }, seat) => STATUSES[status] && `\u2068${players[seat]?.playerName}\u2069 ${STATUSES[status]}`)
-  const why = [reason && endReason(reason), ...absent].filter(Boolean).join('; ')
-  const name = players.find(player => player.playerId === winner)?.playerName
-  const ranked = places?.map((it, seat) => ({ ...it, name: players[seat]?.playerName })).sort((one, other) => one.place - other.place)
+  const names = players.map(nameOf)
+  const absent = seats.map(({ status }, seat) => STATUSES[status] && `\u2068${names[seat]}\u2069 ${STATUSES[status]}`)
+  const namesBan = reason === 'banned' && seats.some(({ status }) => status === 'banned')
+  const why = [reason && !namesBan && endReason(reason), ...absent].filter(Boolean).join('; ')
+  const name = names[players.findIndex(player => player.playerId === winner)]
+  const ranked = places?.map((it, seat) => ({ ...it, name: names[seat] })).sort((one, other) => one.place - other.place)
   if (ranked)
     return [
       ranked.map((it, at) => [at > 0 && ', ', `${it.place}. `, h('bdi', null, it.name || it.playerId), ` (${it.result})`]),

@@ -127,11 +127,14 @@ export function tell({ type, data }, state, seats) {
   return [plain(type.toLowerCase()), JSON.stringify(data) !== '{}' && h('span', { class: 'soft' }, ' ', inWords(data, seats))]
 }
 
+/** The rules are told `disconnect` of a ban and an erasure, too. @type {Record<string, string>} */
+const LEAVES = { surrender: ' gives up', disconnect: ' leaves or is removed' }
+
 /** Says what a player of a scripted battle has done. @param {import('./types.js').Call} call @param {Seats} seats @returns {Child} */
 export function tellCall({ seat, choose, timeout, leave, reason = 'surrender' }, seats) {
   const who = named(seats[seat]?.name ?? `Seat ${seat}`, seat)
   if (timeout) return [who, ' runs out of time']
-  if (leave) return [who, reason === 'surrender' ? ' gives up' : ` leaves: ${plain(reason)}`]
+  if (leave) return [who, LEAVES[reason] ?? ` leaves: ${plain(reason)}`]
   const optional = choose?.$optional
   return [who, ' chooses ', h('b', null, h('bdi', null, inWords(optional ?? choose, seats))), optional !== undefined && ' (optional)']
 }
