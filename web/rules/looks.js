@@ -83,13 +83,20 @@ function locate(error) {
   return located.error === error && located.source ? { ...located.source, message } : { message: error }
 }
 
+/** Returns why the look does not load, or else its last error. */
+export function lookFault() {
+  const error = looks.map(look => look.error).find(Boolean) ?? looks.map(look => look.warning).find(Boolean)
+  return loadFault ?? (error ? locate(error) : null)
+}
+
+export const lookLoads = () => loadFault === null
+
 /** Draws for all viewers, and loads the look again whenever the pack has changed. @param {(seat: Seat, choice: Json) => Promise<boolean>} choose */
 export function drawLooks(choose) {
   const { scene, turn } = app
   if (scene?.pack && (scene.pack.digest !== digest || scene.players.length !== seatCount)) load(choose)
-  const error = looks.map(look => look.error).find(Boolean) ?? looks.map(look => look.warning).find(Boolean)
   place('looks').hidden = looks.length === 0
-  const fault = loadFault ?? (error && locate(error))
+  const fault = lookFault()
   place('look-error').hidden = !fault
   show(place('look-error'), fault && explained(loadFault ? 'The look can’t be loaded' : 'The look failed', fault))
   const moment = app.moments[shownStep()]

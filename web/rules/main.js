@@ -6,7 +6,7 @@ import { clock, count, span } from '../web/words.js'
 import { ask, Refusal } from './api.js'
 import { printed, tellStep, timeline } from './history.js'
 import { label, same, short } from '../web/game/json.js'
-import { drawLooks } from './looks.js'
+import { drawLooks, lookFault, lookLoads } from './looks.js'
 import { asked, offered, player } from './seat.js'
 import { allSeats, app, outcomeOf, comparison, forgetFilters, missing, momentOf, movesAt, nameOf, shownStep, take } from './state.js'
 import { onlookers } from './spectator.js'
@@ -172,11 +172,20 @@ const playToEnd = () =>
 
 /** The file that the battle was last saved to, and the scene that it holds. */
 let saved = { file: '', number: -1 }
+/** Whether the checks before saving are running, which can take seconds. */
+let isSaving = false
 
 const save = () =>
   act(async () => {
+    if (!lookLoads()) throw new Refusal('The battle was not saved, because the look can’t be loaded.')
+    isSaving = true
+    redraw()
     // Its checks may find a problem, and the scene with that must not replace the refusal.
-    const { file } = /** @type {any} */ (await ask('save', { body: {} }).finally(async () => take(await ask('scene'))))
+    const saving = ask('save', { body: {} }).finally(async () => {
+      isSaving = false
+      take(await ask('scene'))
+    })
+    const { file } = /** @type {any} */ (await saving)
     saved = { file, number: app.scene?.number ?? -1 }
   })
 
@@ -247,6 +256,7 @@ function bar({ pack, seed, seatCounts, teams, players, end, replayed, fault, pro
       ? `Saved to ${saved.file}`
       : !fault &&
         problems.length === 0 &&
+        !lookFault() &&
         app.reloaded &&
         `Reloaded at ${clock(app.reloaded)}${replayed && replayed.steps > 1 ? `, ${count(replayed.steps - 1, 'step')} replayed in ${span(replayed.ms)}` : ''}`
   return [
@@ -265,7 +275,7 @@ function bar({ pack, seed, seatCounts, teams, players, end, replayed, fault, pro
       app.running
         ? button('Stop', () => (app.running = false))
         : [button('Random step', random, { key: 'R', off }), button('Play to end', playToEnd, { key: 'E', off })],
-      button('Save as test', save, { off: (app.scene?.steps.length ?? 0) < 2 }),
+      button(isSaving ? 'Checking…' : 'Save as test', save, { off: (app.scene?.steps.length ?? 0) < 2 }),
       button('New battle', () => begin(), { key: 'N', look: end ? 'first' : '' }),
     ),
     h(
@@ -375,7 +385,7 @@ function redraw() {
   drawLooks(choose)
   place('main').classList.toggle('old', lost !== null)
   const name = scene?.pack?.id ?? 'Rules'
-  const fault = scene?.fault ?? scene?.problems[0]
+  const fault = scene?.fault ?? scene?.problems[0] ?? lookFault()
   if (lost !== null) sign(`No response – ${name}`, 'bad')
   else if (fault) sign(`${short(fault.message, 60)} – ${name}`, 'bad')
   else sign(name, 'good')

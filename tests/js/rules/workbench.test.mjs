@@ -133,6 +133,28 @@ test('the word game shows its spectators, and each mistake with its line', async
   }
 })
 
+test('a look that does not load is shown although it is folded, and nothing says that all is well', async t => {
+  const dir = wordGame()
+  const { page, edit, lookError } = await open(t, dir)
+  await press(page, 'Random step')
+  await page.locator('#looks summary').click()
+  const { mend } = edit('look.js', 'const onsubmit =', 'const onsubmit = =')
+  await lookError.getByText('The look can’t be loaded').waitFor()
+  assert.match(await page.title(), /^SyntaxError/)
+  assert.equal(await page.textContent('#note'), '')
+  await press(page, 'Save as test')
+  await page.getByText('The battle was not saved').waitFor()
+  assert.equal(existsSync(join(dir, 'recorded-battles')), false)
+
+  await mend()
+  const held = Promise.withResolvers()
+  await page.route('**/api/save', route => held.promise.then(() => route.continue()))
+  await press(page, 'Save as test')
+  await page.getByRole('button', { name: 'Checking…' }).waitFor()
+  held.resolve()
+  await page.getByText('Saved to recorded-battles').waitFor()
+})
+
 test('the mistakes in a boardgame.io project have their place in its game or its board', async t => {
   const { page, edit, problem, fault, lookError } = await open(t, await watched(t, 'boardgame-io'))
   const move = edit('src/Game.js', '.push(playerID)', '.push(playerId)')
