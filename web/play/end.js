@@ -145,7 +145,7 @@ export function showEnd(how, me, players, detail) {
   show(at('result'), resultOf(how, me, players))
   show(at('reason'), reasonOf(how, me, players, detail))
   show(at('rating'), ratingOf(how, me))
-  show(at('choices'))
+  for (const id of ['choices', 'prompt']) show(at(id))
   at('news').hidden = true
   at('battle').dataset.result = hasWon ? 'won' : winner ? 'lost' : 'over'
   if (at('end').hidden) {

@@ -52,6 +52,9 @@ async function addBoard(it, reportId) {
 
 /** @param {Ended} it @param {Link['battle']} battle */
 function addLink(it, battle) {
+  // The server names no players to one who has left the battle and reloaded the page.
+  if (battle && it.shown.players.length === 0)
+    Object.assign(it.shown, { players: battle.players, seat: battle.players.findIndex(({ id }) => id === it.client.playerId) })
   if (!battle?.result) return
   addRecord(it, battle.result)
   if (it.lacksBoard && battle.reportId) addBoard(it, battle.reportId)
@@ -59,16 +62,17 @@ function addLink(it, battle) {
 }
 
 /** @param {Ended} it */
-const isComplete = it => Boolean(it.shown.result?.record) && !it.lacksBoard
+const isComplete = it => Boolean(it.shown.result?.record) && !it.lacksBoard && it.shown.players.length > 0
 
 /** Asks for what is still missing, such as the result of a battle that has gone on without the player. */
 export async function refreshEnded() {
   const it = ended
   if (!it?.shown.battle.id || it.isFetching || isComplete(it)) return
+  const { players } = it.shown
   it.isFetching = true
   addLink(it, (await ask('link', { game: it.shown.battle.id }))?.battle)
   it.isFetching = false
-  if (isComplete(it)) ending.changed()
+  if (isComplete(it) || it.shown.players !== players) ending.changed()
 }
 
 /** A spectator learns of the end just before its record is stored. @param {Ended} it */
@@ -82,9 +86,7 @@ async function awaitRecord(it) {
 
 /** Shows a battle that the player was in before the page was loaded. @param {BattleClient<any>} client @param {NonNullable<Link['battle']>} battle */
 export function recall(client, battle) {
-  const { id, players } = battle
-  const seat = players.findIndex(it => it.id === client.playerId)
-  const shown = { battle: /** @type {Battle} */ ({ id, role: 'player' }), players, seat, result: { winner: null, reason: 'left' } }
+  const shown = { battle: /** @type {Battle} */ ({ id: battle.id, role: 'player' }), players: NONE, result: { winner: null, reason: 'left' } }
   addLink((ended = { client, shown, lacksBoard: true, isRecalled: true }), battle)
 }
 
@@ -100,6 +102,7 @@ export async function withEnded(client, status) {
     const it = (ended = { client, shown: { battle, players, result, ...(lacksBoard && { view: undefined, messages: NONE }) }, lacksBoard })
     if (result.record && !hasLeft) addRecord(it, result.record)
     else if (!hasLeft && battle.id && status.connection === 'online') await awaitRecord(it)
+    if (players.length === 0) refreshEnded()
   }
   // The room says when its battle is over.
   if (status.room?.lastBattleResult?.battleRoomId === ended?.shown.battle.id) refreshEnded()

@@ -46,6 +46,7 @@ test('a player of the built-in game who closes the tab has not given up, and ret
   const bobs = bob.context()
   await bob.close()
   await sees(ann, '#reason', 'Bob did not reconnect in time.')
+  assert.equal(await ann.textContent('#prompt'), '', 'what a screen reader says')
   await assertSurvivesReload(ann, '.ours h2, #log .heading')
   const back = await openTab(bobs, `${node.url}/play/`)
   await sees(back, '#end', /You have lost\s*You did not reconnect in time/)
@@ -84,16 +85,20 @@ test('a first move that takes too long is named, and the card of a link claims n
   assert.doesNotMatch(await card.innerText(), /per move/)
 })
 
-test('a player who has left sees no board until the end, and then the final one', async () => {
-  const rules = `export default {
+const THREE = {
+  'pack.json': JSON.stringify({ id: 'three', rules: 'rules.js', seats: { min: 2, max: 3 } }),
+  'rules.js': `export default {
     start: () => ({ said: [] }),
     choices: (_, seat) => (seat === 0 ? ['finish'] : []),
     choose: (state, _, word) => void state.said.push(word),
     leave() {},
     end: ({ said }) => said.length > 0 && { winner: 0 },
-  }`
-  const pack = JSON.stringify({ id: 'three', rules: 'rules.js', seats: { min: 2, max: 3 } })
-  const node = await serve({ 'pack.json': pack, 'rules.js': rules, 'rulesets/blitz.toml': 'id = "three"\ndefault = true\nseats = 3\n[clocks]\nturn = "5m"\n' })
+  }`,
+  'rulesets/blitz.toml': 'id = "three"\ndefault = true\nseats = 3\n[clocks]\nturn = "5m"\n',
+}
+
+test('a player who has left sees no board until the end, and then the final one', async () => {
+  const node = await serve(THREE)
   const [ann, other, cy] = await queue(node, ['Ann', 'Ann', 'Cy'])
   await sees(other, '#versus', 'Ann (2)')
   for (const label of ['Leave', 'Really give up?']) await press(cy, label)
@@ -104,6 +109,22 @@ test('a player who has left sees no board until the end, and then the final one'
   await sees(cy, '#reason', 'You gave up. Ann wins.')
   await sees(cy, '#view', 'finish')
   await assertSurvivesReload(cy, '#view')
+})
+
+test("a player who has left a room's battle and reloaded the page learns who has won", async () => {
+  const ann = await open(`${(await serve(THREE)).url}/play/`, 'Ann')
+  const link = await invite(ann)
+  await press(ann, 'Add a bot')
+  const cy = await open(link, 'Cy')
+  await press(cy, 'Join the game')
+  await cy.locator('#board').waitFor()
+  for (const label of ['Leave', 'Really give up?']) await press(cy, label)
+  await result(cy, 'You have left the game')
+  await cy.reload()
+  await sees(cy, '#versus', /Ann.*Cy\s*You/s)
+  await press(ann, 'finish')
+  await sees(cy, '#reason', 'You gave up. Ann wins.')
+  await sees(cy, '#log', 'Cy has left the game.')
 })
 
 test('a held Enter does not confirm "Give up"', async () => {
