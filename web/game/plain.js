@@ -6,10 +6,12 @@ import { isObject, isTree, SPEAKING } from './json.js'
 
 const ROLE = '(seat|player|winner|loser|dealer|leader|owner|attacker|defender|bidder|opponent|partner|target|victim)'
 const WHICH = '((current|active|next|last|first|starting|previous|other|own|my|your|winning|round|trick|target|from|to|by) )?'
-/** The titles of a seat's number. "Cards per player" is none. */
-const SEAT = new RegExp(`^(${WHICH}${ROLE}|you|who|whose turn|to move|from|to|against|(\\w+ )?by)$`, 'i')
+/** Verbs after which "by" names an amount. */
+const CHANGE = '(raise|increase|decrease|reduce|lower|multipl|divide|advance|move|shift|rotate|turn|step|jump|grow|lead|ahead|behind)'
+/** The titles of a seat's number. "Cards per player" and "Raise by" are none. */
+const SEAT = new RegExp(`^(${WHICH}${ROLE}|you|who|whose turn|to move|from|to|against|by|(?!${CHANGE})\\w+ by)$`, 'i')
 /** The titles of a list of seats. */
-const SEATS = new RegExp(`^${WHICH}${ROLE}s$`, 'i')
+const SEATS = new RegExp(`^(${WHICH}${ROLE}|\\w+ (player|seat))s$`, 'i')
 /** The titles of a list with one value for each seat. A list of booleans is taken for one too. */
 const BY_SEAT = /(^| )(seats?|players?|scores?|points|coins|gold|money|bids|hands|hand sizes|lives|health|wins|tricks)$/i
 
