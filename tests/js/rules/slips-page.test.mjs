@@ -7,7 +7,7 @@ import { createGuest } from '../../../web/client/client.js'
 import { Client, closeClients } from '../npm-client.mjs'
 import { until } from '../wait.mjs'
 import { friends } from './friends.mjs'
-import { invite, press, result } from './pages.mjs'
+import { assertAccessible, invite, press, result } from './pages.mjs'
 
 const { open, pair, serve } = friends()
 afterEach(closeClients)
@@ -71,6 +71,19 @@ test('a game without a look shows people as people, and numbers as numbers', asy
   await press(bob, 'give')
   await ann.locator('#log', { hasText: /To Bob · Coins 1.*To Ann · Coins 1/s }).waitFor()
   assert.match(await ann.locator('#view').innerText(), /^Cards per player\s+1\s+Points for winner\s+0\s+Current player\s.*Ann/s)
+})
+
+test('what a view has lost has enough contrast, by day and by night', async () => {
+  const page = await open(`${(await serve()).url}/play/`, 'Ann')
+  await page.evaluate(async () => {
+    const { tree } = await import('../web/game/tree.js')
+    document.querySelector('.welcome').append(tree('lost', { hand: ['ace'] }, { hand: ['ace', 'king'], bid: 'three' }))
+  })
+  assert.deepEqual(await page.locator('del:visible').allInnerTexts(), ['king', 'three'])
+  for (const colorScheme of ['light', 'dark']) {
+    await page.emulateMedia({ colorScheme })
+    await assertAccessible(page, colorScheme)
+  }
 })
 
 test('a name that shows nothing is refused, by the page and by the server', async () => {
