@@ -162,21 +162,21 @@ for (const storage of ['the cluster', 'PostgreSQL']) {
   })
 }
 
-test('an erased player is named in a battle that others play on, as the question says, until it ends', async t => {
+test('an erased player has no name in a battle that others play on', async t => {
   const { node, stop } = await startGame()
   t.after(stop)
   const players = await connect(node, 'Mallory', 'Ben', 'Cy', 'Di')
   const room = await meet(players, 'pairs')
   const page = await openConsole(t, browser, node, `players/${players[0].id}`)
   await page.getByRole('button', { name: 'Erase…' }).click()
-  await page.getByText('keeps the name until it ends').waitFor()
+  await page.getByText('keep the name until it ends').waitFor()
   await page.getByRole('dialog').getByRole('textbox').fill('erase')
   await page.keyboard.press('Enter')
   await page.getByRole('status').getByText('erased').waitFor()
   await visit(page, `rooms/${room}`)
-  await page.getByRole('button', { name: 'Mallory leaves or is removed' }).waitFor()
+  await page.getByRole('button', { name: 'an erased player leaves or is removed' }).waitFor()
   players[1].close()
-  await page.getByText(/Mallory has left, Ben is disconnected|to reconnect, Mallory has left/).waitFor()
+  await page.getByText(/an erased player has left, Ben is disconnected|to reconnect, an erased player has left/).waitFor()
   await page.getByRole('button', { name: 'Close the room…' }).click()
   await page.getByText('Its report will have no moves').waitFor()
   await page.getByRole('dialog').getByRole('button', { name: 'Close the room' }).click()

@@ -4,6 +4,7 @@ import { h, show } from '../web/dom.js'
 import { list, prose } from '../web/words.js'
 import { ask, byId, Refusal } from './api.js'
 import { label, machine, majority } from './cluster.js'
+import { nameOf } from './parts.js'
 import { app } from './state.js'
 
 /**
@@ -206,7 +207,7 @@ export function erase(playerId, name, done) {
     means: [
       'The player is locked out, and forfeits any running battle. Their account, email address, statistics and ratings are deleted.',
       'Their battles stay in the lists of their opponents, without a name or messages. A ban stays in force.',
-      'A battle that others play on keeps the name until it ends. `serverv2 erasure finish` aborts such battles.',
+      'The state of a battle that others play on can keep the name until it ends. `serverv2 erasure finish` aborts such battles.',
       `To keep a copy of their data, first run \`serverv2 player export --id ${playerId}\`.`,
     ],
     warning: 'This cannot be undone.',
@@ -221,7 +222,7 @@ export function erase(playerId, name, done) {
 /** @param {import('./types.js').Room} room */
 export function closeRoom(room) {
   confirm({
-    title: `Close the room of ${list(room.players.map(seat => seat.playerName || seat.playerId))}?`,
+    title: `Close the room of ${list(room.players.map(nameOf))}?`,
     means: [
       'The battle ends immediately, without a winner. Its players can queue again.',
       'Its report will have no moves, so read them first.',

@@ -6,7 +6,7 @@ import { isTree } from '../web/game/json.js'
 import { count, number, plain, span, time } from '../web/words.js'
 import { announce, closeRoom } from './actions.js'
 import { ask } from './api.js'
-import { button, head, meter, nothing } from './parts.js'
+import { button, head, meter, nameOf, nothing } from './parts.js'
 import { links, outcome, presence, versus } from './rooms.js'
 import { app, mayAct, since } from './state.js'
 import { fightersOf, inWords, isQuiet, tell, tellCall } from './tell.js'
@@ -139,7 +139,7 @@ function seating(players, state, end) {
   const sides = end?.sides?.map(side => side.map(seatOf)) ?? state?.$record?.rule_set?.sides
   return [
     sides && ['Sides: ', sides.map((side, at) => [at > 0 && ' against ', versus(side.flatMap(seat => players[seat] ?? []))])],
-    state?.$record && ['Seats: ', players.map(({ playerName }, seat) => [seat > 0 && ', ', `${seat} `, h('bdi', null, playerName)])],
+    state?.$record && ['Seats: ', players.map((it, seat) => [seat > 0 && ', ', `${seat} `, h('bdi', null, nameOf(it))])],
   ]
 }
 
@@ -163,7 +163,7 @@ const facts = (...items) =>
 function story(messages, now, players, reason) {
   const seats = players.map(({ playerId, playerName }, seat) => ({
     id: now?.$record?.players?.[seat]?.id ?? playerId,
-    name: playerName || playerId,
+    name: nameOf({ playerId, playerName }),
   }))
   /** @type {BattleState} */
   let state = {}

@@ -45,16 +45,18 @@ export const nothing = (what, more) => h('p', { class: 'nothing' }, what, more &
 /** A short word with a dot in the colour of what it means. @param {string} tone @param {Child[]} words */
 export const state = (tone, ...words) => h('span', { class: `state ${tone}` }, words)
 
-export const ERASED = 'an erased player'
-/** @param {string} playerId */
-const isErased = playerId => /^deleted_player_{6}[AB]$/.test(playerId)
+/** The server's name for an erased player. */
+const ERASED_NAME = '已注销玩家'
+const ERASED = 'an erased player'
 
-/** @param {{playerId: string, playerName: string}} player */
-export const nameOf = ({ playerId, playerName }) => (isErased(playerId) ? ERASED : playerName || playerId)
+/** @param {{playerId?: string, playerName: string}} player */
+export const nameOf = ({ playerId = '', playerName }) => (playerName === ERASED_NAME ? ERASED : playerName || playerId)
 
 /** A link to a player's page. The placeholder for an erased player has none. @param {string} playerId @param {string} name */
 export const player = (playerId, name) =>
-  isErased(playerId) ? h('span', { class: 'soft' }, ERASED) : h('a', { href: `#/players/${playerId}` }, h('bdi', null, name || playerId))
+  /^deleted_player_{6}[AB]$/.test(playerId)
+    ? h('span', { class: 'soft' }, ERASED)
+    : h('a', { href: `#/players/${playerId}` }, h('bdi', null, nameOf({ playerId, playerName: name })))
 
 /** How much of something is used. @param {number} part @param {string} [tone] */
 export const meter = (part, tone = '') =>

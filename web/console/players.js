@@ -4,7 +4,7 @@ import { h } from '../web/dom.js'
 import { count, number, span, time } from '../web/words.js'
 import { announce, ban, erase, kick, liftBan } from './actions.js'
 import { ask, byId } from './api.js'
-import { button, ERASED, head, nothing, player as link, state, table } from './parts.js'
+import { button, head, nameOf, nothing, player as link, state, table } from './parts.js'
 import { app, mayAct } from './state.js'
 
 /** What is searched for; it stays while other pages are looked at. */
@@ -72,11 +72,8 @@ function erased() {
   location.hash = '#/players'
 }
 
-/** A report's name for an erased player. A player's list of battles has no ids to tell them by. */
-const ERASED_NAME = '已注销玩家'
-
 /** @param {string[]} all */
-const names = all => all.map((name, at) => [at > 0 && ', ', h('bdi', null, name === ERASED_NAME ? ERASED : name)])
+const names = all => all.map((name, at) => [at > 0 && ', ', h('bdi', null, nameOf({ playerName: name }))])
 
 const PARTNERS = { name: 'Partners', cell: (/** @type {{partners: string[]}} */ { partners }) => names(partners) }
 const RESULTS = { won: 'good', lost: 'off', draw: 'off', open: 'note', abandoned: 'off' }

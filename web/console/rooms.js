@@ -143,7 +143,7 @@ export function presence(room) {
     state(
       // Being away from a correspondence battle is normal.
       seat.state === 'away' ? 'off' : 'warn',
-      h('bdi', null, seat.playerName),
+      h('bdi', null, nameOf(seat)),
       seat.state === 'gone' ? ' has left' : seat.state === 'away' ? ' is away' : ' is disconnected',
       seat.state === 'lost' && seat.graceMs !== null && `, ${span(seat.graceMs)} left to reconnect`,
     ),

@@ -11,7 +11,8 @@ use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::results::WireResult;
 use serverv2_machine::{
-    EndReason, LogTime, Machine, Records, ResultRecord, RoomId, RoomView, Seat, SeatView, Seats,
+    ERASED_NAME, EndReason, ErasuresView, LogTime, Machine, Records, ResultRecord, RoomId,
+    RoomView, Seat, SeatView, Seats,
 };
 use serverv2_stores::reports::{ReplaySource, ReportBody};
 
@@ -159,7 +160,7 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
         pack: room.setup.pack.to_string(),
         inputs: room.inputs.len(),
         started_at: iso_timestamp(room.setup.wall),
-        players: room.seats.map_seats(|seat| seat_row(machine, room, seat)),
+        players: room.seats.map_seats(|seat| seat_row(machine, records, room, seat)),
         end,
     }
 }
@@ -173,11 +174,7 @@ pub(super) fn shown_result(record: &ResultRecord) -> WireResult {
     result
 }
 
-fn player(room: &RoomView<'_>, seat: Seat) -> String {
-    room.setup.players[seat].player.as_str().to_owned()
-}
-
-fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
+fn seat_row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>, seat: Seat) -> SeatRow {
     let SeatView { session, lost_until, gone, .. } = *room.seat(seat);
     let remaining_ms = |until: LogTime| until.ms_since(machine.log_time());
     let state = match (gone, lost_until) {
@@ -186,9 +183,12 @@ fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
         (false, None) if session.is_away() => "away",
         (false, None) => "here",
     };
+    let seated = &room.setup.players[seat];
+    // A battle that others play on still has the name.
+    let is_erased = ErasuresView::new(records).pending_of(seated.player).is_some();
     SeatRow {
-        player_id: player(room, seat),
-        player_name: room.setup.players[seat].name.to_string(),
+        player_id: seated.player.as_str().to_owned(),
+        player_name: if is_erased { ERASED_NAME } else { &seated.name }.to_owned(),
         state: state.to_owned(),
         node: machine.session(session).map(|open| open.node.0),
         grace_ms: lost_until.map(remaining_ms),
