@@ -86,7 +86,11 @@ async function awaitRecord(it) {
 
 /** Shows a battle that the player was in before the page was loaded. @param {BattleClient<any>} client @param {NonNullable<Link['battle']>} battle */
 export function recall(client, battle) {
-  const shown = { battle: /** @type {Battle} */ ({ id: battle.id, role: 'player' }), players: NONE, result: { winner: null, reason: 'left' } }
+  const shown = {
+    battle: /** @type {Battle} */ ({ id: battle.id, role: 'player' }),
+    players: NONE,
+    result: { winner: null, reason: 'left' },
+  }
   addLink((ended = { client, shown, lacksBoard: true, isRecalled: true }), battle)
 }
 
