@@ -47,7 +47,7 @@ pub struct Balance {
     // The lock is only held while choosing among a handful of nodes.
     round: Mutex<PollRound>,
     /// The web origins of each other node that has replied, by HTTP and by HTTPS. They stay when the node dies.
-    origins: Mutex<BTreeMap<NodeId, [Option<String>; 2]>>,
+    origins: Mutex<BTreeMap<NodeId, Vec<String>>>,
     /// Counts of failed (index 0) and successful (index 1) assignments.
     assigned: [AtomicU64; 2],
 }
@@ -137,17 +137,23 @@ impl Balance {
 
     /// Returns whether this is the web origin of another node, running or not.
     pub(crate) fn is_origin_of_node(&self, origin: &str) -> bool {
-        self.origins.lock().values().flatten().flatten().any(|it| it == origin)
+        self.origins.lock().values().flatten().any(|it| it == origin)
     }
 
     fn note_origins(&self, others: &BTreeMap<NodeId, NodeReport>) {
+        /// A page on the local host can be opened under any of these names.
+        const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
         let known =
             self.cluster.read(|machine, _| machine.nodes().map(|it| it.id).collect::<Vec<_>>());
         let mut origins = self.origins.lock();
         for (id, report) in others {
             let Instance { host, port, .. } = &report.instance;
-            let origin = |scheme| serverv2_config::origin(&format!("{scheme}://{host}:{port}"));
-            origins.insert(*id, ["http", "https"].map(origin));
+            let own: [&str; 1] = [host];
+            let hosts = if LOOPBACK.contains(&own[0]) { &LOOPBACK[..] } else { &own };
+            let urls = hosts
+                .iter()
+                .flat_map(|host| ["http", "https"].map(|it| format!("{it}://{host}:{port}")));
+            origins.insert(*id, urls.filter_map(|it| serverv2_config::origin(&it)).collect());
         }
         origins.retain(|id, _| known.value.contains(id));
     }

@@ -72,10 +72,10 @@ test('behind HAProxy, two friends finish a game although a node is killed, one o
 })
 
 test('a new player finds an opponent after the node that served the page has died', async t => {
-  const nodes = await cluster(t, { CLUSTER_INSTANCE_HOST: '127.0.0.1' })
+  const nodes = await cluster(t)
   const knowsAll = async ({ url }) => {
     const policy = (await fetch(`${url}/play/`)).headers.get('content-security-policy')
-    return nodes.every(it => policy.includes(new URL(it.url).host))
+    return nodes.every(it => policy.includes(`localhost:${new URL(it.url).port}`))
   }
   for (const node of nodes) await until('the nodes to know each other', () => knowsAll(node))
   const ann = await (await profile()).newPage()
