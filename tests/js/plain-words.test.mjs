@@ -19,10 +19,12 @@ test('seats and IDs read as players', () => {
   assert.equal(read({ from: 0, to: 1, wonBy: 0, next_player: 1, banker: 'id-of-bob' }), 'From Ann · To Bob · Won by Ann · Next player Bob · Banker Bob')
   assert.equal(read({ winners: [1], scores: [0, 1] }), 'Winners Bob · Scores Ann: 0, Bob: 1')
   assert.equal(read({ eligiblePlayers: [0, 1] }), 'Eligible players Ann, Bob')
+  assert.equal(read({ currentPlayer: '1', playerID: '0' }), 'Current player Bob · Player ID Ann')
 })
 
 test('amounts and places stay numbers', () => {
   assert.equal(read({ cardsPerPlayer: 1, pointsForWinner: 0, turn: 1 }), 'Cards per player 1 · Points for winner 0 · Turn 1')
   assert.equal(read({ raiseBy: 1, reducedBy: 0 }), 'Raise by 1 · Reduced by 0')
   assert.equal(read({ from: 0, to: 1 }, [{ from: 0, to: 8 }]), 'From 0 · To 1')
+  assert.doesNotMatch(read({ from: '0', to: '1' }, [{ from: '0', to: '8' }]), /Ann|Bob/)
 })

@@ -9,7 +9,7 @@ const WHICH = '((current|active|next|last|first|starting|previous|other|own|my|y
 /** Verbs after which "by" names an amount. */
 const CHANGE = '(raise|increase|decrease|reduce|lower|multipl|divide|advance|move|shift|rotate|turn|step|jump|grow|lead|ahead|behind)'
 /** The titles of a seat's number. "Cards per player" and "Raise by" are none. */
-const SEAT = new RegExp(`^(${WHICH}${ROLE}|you|who|whose turn|to move|from|to|against|by|(?!${CHANGE})\\w+ by)$`, 'i')
+const SEAT = new RegExp(`^(${WHICH}${ROLE}( id)?|you|who|whose turn|to move|from|to|against|by|(?!${CHANGE})\\w+ by)$`, 'i')
 /** The titles of a list of seats. */
 const SEATS = new RegExp(`^(${WHICH}${ROLE}|\\w+ (player|seat))s$`, 'i')
 /** The titles of a list with one value for each seat. A list of booleans is taken for one too. */
@@ -21,6 +21,9 @@ export function titleOf(key) {
   const spaced = key.replace(/([a-z\d])([A-Z])/g, '$1 $2').replaceAll('_', ' ')
   return key[0].toUpperCase() + spaced.slice(1).replace(/\b[A-Z](?=[a-z])/g, letter => letter.toLowerCase())
 }
+
+/** boardgame.io writes a seat as `"0"`. @param {Json} value */
+const numberIn = value => (typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value)
 
 /** The words for the values of one battle. */
 export class Plain {
@@ -56,8 +59,9 @@ export class Plain {
     if (!isTree(value)) return
     for (const [key, part] of Object.entries(value)) {
       this.#findNumbers(part)
+      const number = numberIn(part)
       // Many games write -1 for nobody.
-      if (typeof part !== 'number' || part === -1 || this.#players[part] || !SEAT.test(titleOf(key))) continue
+      if (typeof number !== 'number' || number === -1 || this.#players[number] || !SEAT.test(titleOf(key))) continue
       // A move has both.
       for (const title of key === 'from' || key === 'to' ? ['From', 'To'] : [titleOf(key)]) this.#numbers.add(title)
     }
@@ -72,8 +76,10 @@ export class Plain {
   value(value, title = '') {
     const players = this.#players
     if (value === null || typeof value === 'boolean') return value === null ? '–' : this.#words()[value ? 'yes' : 'no']
+    const seat = numberIn(value)
+    if (typeof seat === 'number' && SEAT.test(title) && !this.#numbers.has(title) && players[seat]) return players[seat].name
     if (typeof value === 'string') return players.find(({ id }) => id === value)?.name ?? value
-    if (typeof value === 'number') return (SEAT.test(title) && !this.#numbers.has(title) && players[value]?.name) || value
+    if (typeof value === 'number') return value
     if (Array.isArray(value)) return this.#list(value, title)
     const shown = (/** @type {string} */ key) =>
       (SPEAKING.includes(key) && typeof value[key] === 'string') || titleOf(key) in value ? key : titleOf(key)
