@@ -53,7 +53,10 @@ export function update(next) {
   const isNew = before.messages !== status.messages && message !== undefined && 'battleId' in message
   if (status.view && (isNew || before.view !== status.view)) queue.push({ state: status.view, message: isNew ? message : undefined })
   // After a reload, the report has the messages of an ended battle.
-  if (status.result && status.view && !before.view && !isNew) for (const it of status.messages) tell(it, status.view)
+  if (status.result && status.view && !before.view && !isNew) {
+    if (status.lostMessages > 0) log(() => words().lostMessages, 'soft')
+    for (const it of status.messages) tell(it, status.view)
+  }
   if (status.choices.length > 0 && !status.isSending) chosen = undefined
   if (absenceOf(before) && !absenceOf(status) && !status.result) log(() => words().back(rival()?.name ?? ''))
   if (queue.length > 0 || ['choices', 'isSending', 'result'].some(key => Reflect.get(before, key) !== Reflect.get(status, key))) play()

@@ -86,8 +86,10 @@ page.draw = () => {
   const screen = screenOf(page.state)
   if ((drawn === 'battle') !== (screen === 'battle')) scrollTo(0, 0)
   if (screen === 'lobby' && drawn !== screen) actions.refreshRatings()
-  drawn = screen
   draw(page.state)
+  // A result that was drawn behind another screen could not take the focus.
+  if (screen === 'battle' && drawn !== screen) at('result').focus({ preventScroll: true })
+  drawn = screen
   rememberBattle(page.state)
 }
 listeners.changed = () => {

@@ -60,6 +60,7 @@ test('the end has its rating, its board and an unrated rematch, also after a rel
   await press(bob, 'win')
   await sees(ann, '#end', /Bob wins \(last word\)\.\s*Your rating: 1184 \(−16\).*A rematch is unrated/s)
   await assertSurvivesReload(ann, '#view')
+  await ann.locator('#result:focus').waitFor()
   await inspect(ann, 'end-reloaded')
   await press(bob, 'Back to the start')
   await press(ann, 'Play again')
@@ -215,4 +216,28 @@ test("on a phone held sideways, Bullseye's cards and its result are in view", as
   }
   await ann.locator('#end').waitFor()
   assert.deepEqual(await ann.evaluate(outOfSight), [])
+})
+
+test("on a phone held sideways, both creatures' meters and all skills are in view", async () => {
+  const ann = await open(`${(await serve({}, BUILT_IN)).url}/play/`, 'Ann', { width: 664, height: 300 })
+  await press(ann, 'Play against a bot')
+  await ann.locator('.skill[aria-disabled=false]').first().waitFor()
+  const covered = await ann.locator('.meter, .skill').evaluateAll(all =>
+    all.flatMap(it => {
+      const { left, top, width, height } = it.getBoundingClientRect()
+      return it.contains(document.elementFromPoint(left + width / 2, top + height / 2)) ? [] : it.outerHTML
+    }),
+  )
+  assert.deepEqual(covered, [])
+  assert.deepEqual(await ann.evaluate(outOfSight), [])
+})
+
+test('after a whole battle by keyboard and a reload, the log says if it lacks its beginning', async () => {
+  const ann = await open(`${(await serve({}, BUILT_IN)).url}/play/`, 'Ann')
+  await ann.locator('#quick').press('Enter')
+  await ann.locator('#bot').press('Enter')
+  const next = ann.locator('#choices [aria-disabled=false], #result').locator('visible=true').first()
+  while (await ann.locator('#end').isHidden()) await next.press('Enter')
+  await ann.reload()
+  assert.match(await ann.locator('#log p').first().innerText(), /begins|no longer available/)
 })
