@@ -3,6 +3,8 @@
 /** @import { Guest, Stored } from './guest.js' */
 
 import { BattleError, bindEmail, logInByEmail, sendEmailCode } from '../web/client/client.js'
+import { hasCode } from '../web/client/error.js'
+import { pause } from '../web/client/util.js'
 import { h, show } from '../web/dom.js'
 import { at } from './dom.js'
 import { SERVER } from './server.js'
@@ -49,6 +51,21 @@ function entryOf(form) {
 }
 
 /**
+ * Has a code sent, and returns the address as the server knows it. The server tells capitals from small letters, so the
+ * page binds small ones. Another client may have bound capitals.
+ * @param {string} typed
+ * @param {string | undefined} playerId
+ * @param {string | undefined} token
+ */
+async function requestCode(typed, playerId, token) {
+  const small = typed.toLowerCase()
+  const send = (/** @type {string} */ email) =>
+    sendEmailCode(SERVER, { email, playerId, token: playerId && token }, { language: language() }).then(() => email)
+  if (playerId || typed === small) return await send(small)
+  return await send(typed).catch(error => (hasCode(error, 'HTTP 404') ? send(small) : Promise.reject(error)))
+}
+
+/**
  * @param {Guest} guest
  * @param {{canBind: boolean, become: (player: Stored | undefined) => Promise<void>, switchTo: (player: Stored) => Promise<void>, changed: () => void}} page
  */
@@ -67,6 +84,10 @@ export function drawAccount(guest, { canBind, become, switchTo, changed }) {
     await step().catch(error => (problem = problemOf(error)))
     isBusy = false
     changed()
+    // The step may have replaced the form that had the focus.
+    await pause(0)
+    const next = /** @type {HTMLElement | null} */ (at('account').querySelector('input') ?? at('account').firstElementChild)
+    if (document.activeElement === document.body) next?.focus({ preventScroll: true })
   }
   /** @param {string} address @param {string} [playerId] */
   const sendCode = (address, playerId) =>
@@ -74,12 +95,11 @@ export function drawAccount(guest, { canBind, become, switchTo, changed }) {
       const last = lastSent()
       const isRepeated = last?.email.toLowerCase() === address.toLowerCase() && last.playerId === playerId
       try {
-        await sendEmailCode(SERVER, { email: address, playerId, token: playerId && token }, options)
-        keepSent({ email: address, playerId, until: Date.now() + CODE_MS })
+        keepSent({ email: await requestCode(address, playerId, token), playerId, until: Date.now() + CODE_MS })
         tab.set('code', '')
       } catch (error) {
         // It is too soon for another code, and the last one is still valid.
-        if (!isRepeated || !(error instanceof BattleError) || error.code !== 'HTTP 429') throw error
+        if (!isRepeated || !hasCode(error, 'HTTP 429')) throw error
         keepSent({ ...last, isHidden: false })
       }
     })

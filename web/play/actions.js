@@ -58,6 +58,12 @@ ending.changed = showAgain
 export const guest = new Guest(client => {
   client.subscribe(status => enqueue(client, status))
   client.on('updateState', counts => dispatch({ type: 'counts', counts }))
+  client.on('privateRoomEvent', ({ type, data }) => {
+    // The room's update follows this event.
+    const { room } = client
+    if (room && type === 'playerKicked') noteRemoved(room, data.playerId, playerIn(room, data.playerId))
+    if (room && (type === 'playerJoined' || type === 'spectatorJoined')) noteRemoved(room, data.playerId)
+  })
   // The server keeps trying to start a room's battle, so the player stays.
   client.on('matchmakingError', ({ code, details }) => (client.room ? refused : fail)(new BattleError('joinMatchmaking', code, details)))
 })
@@ -320,12 +326,7 @@ export function declineRematch(roomId) {
 }
 
 /** @param {string} playerId */
-export const kick = playerId =>
-  manageRoom(async client => {
-    const { room } = client
-    await client.kick(playerId)
-    if (room) noteRemoved(room, playerId, playerIn(room, playerId))
-  })
+export const kick = playerId => manageRoom(client => client.kick(playerId))
 
 /** @param {string} playerId */
 export const readmit = playerId =>

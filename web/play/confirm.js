@@ -31,7 +31,10 @@ export function confirmedButton(key, text, question, act, attributes) {
   }
   // Removing the button blurs it in the middle of a redraw.
   const onblur = () => setTimeout(() => asking === key && document.activeElement?.getAttribute('data-key') !== key && ask(''))
-  const onkeydown = (/** @type {KeyboardEvent} */ event) => void (event.repeat && event.key === 'Enter' && event.preventDefault())
+  const onkeydown = (/** @type {KeyboardEvent} */ event) => {
+    if (event.repeat && event.key === 'Enter') event.preventDefault()
+    if (event.key === 'Escape' && asking === key) ask('')
+  }
   const shared = { key, type: 'button', class: 'danger quiet', onclick, onblur, onkeydown }
   return asking === key ? h('button', shared, question) : h('button', { ...shared, ...attributes }, text)
 }

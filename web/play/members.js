@@ -13,10 +13,10 @@ import { words } from './words.js'
 
 /** @typedef {{ kick: (playerId: string) => void, readmit: (playerId: string) => void, chooseSeat: (seat: number) => void }} Handlers */
 
-/** How many removed friends the host's page remembers. */
+/** How many removed friends the page remembers. */
 const REMOVED_MAX = 8
 
-/** The friends whom this tab has removed from a room. @param {PrivateRoom} room @returns {{ playerId: string, playerName: string }[]} */
+/** The friends whom this tab has seen removed from a room. Any member may become its host. @param {PrivateRoom} room @returns {{ playerId: string, playerName: string }[]} */
 const removedFrom = room => JSON.parse(tab.get('removed') ?? '{}')[room.id] ?? []
 
 /** Remembers a removed member; without one, forgets that ID. @param {PrivateRoom} room @param {string} playerId @param {PrivateRoomMember} [member] */

@@ -121,3 +121,44 @@ test("the browser's translation stays while the clocks run", async () => {
   for (let ticks = 0; ticks < 2; ticks += 1) await awaitTick()
   assert.deepEqual(await translate(), [])
 })
+
+test('Escape withdraws a question, and the next host lets a friend back in whom the last one has removed', async () => {
+  const { url } = await serve(TABLE)
+  const ann = await open(`${url}/play/`, 'Ann')
+  const link = await invite(ann)
+  const [bob, cy] = [await open(link, 'Bob'), await open(link, 'Cy')]
+  for (const page of [bob, cy]) {
+    await press(page, 'Join the game')
+    await page.locator('#members').waitFor()
+  }
+  await press(ann, 'Remove Cy')
+  await ann.keyboard.press('Escape')
+  await press(ann, 'Remove Cy')
+  await press(ann, 'Really remove Cy?')
+  await ann.getByText('Cy was removed').waitFor()
+  await press(ann, 'Leave')
+  await press(bob, 'Let back in: Cy')
+  await bob.getByText('Cy was removed').waitFor({ state: 'detached' })
+  await cy.goto(link)
+  await press(cy, 'Join the game')
+  await bob.getByRole('button', { name: 'Remove Cy' }).waitFor()
+})
+
+test('a login by email needs only the keyboard, and no particular capitals', async () => {
+  const node = await serve({}, { EMAIL_PROVIDER: 'console' })
+  const codes = () => [...node.log.matchAll(/\\n(\d{6})\\n/g)]
+  const enter = async (page, title, address) => {
+    const sent = codes().length
+    await page.getByText(title).press('Enter')
+    await page.getByLabel('Email address').fill(address)
+    await page.keyboard.press('Enter')
+    await page.locator('[autocomplete=one-time-code]:focus').waitFor()
+    await page.keyboard.type(`${(await until('the email', () => codes()[sent]))[1]}\n`)
+    await page.getByText('Log in with ann@game.example').waitFor()
+  }
+  const ann = await open(`${node.url}/play/`, 'Ann')
+  await ann.getByLabel('Mode').selectOption('Slow')
+  await invite(ann)
+  await enter(ann, 'Play on another device', 'Ann@game.example')
+  await enter(await open(`${node.url}/play/`), 'Log in by email', 'ann@Game.example')
+})
