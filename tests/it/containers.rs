@@ -72,7 +72,7 @@ async fn spectators_that_do_not_fit_are_refused_and_evict_nobody() {
     let watch = [json!({"battleRoomId": battle.room})];
     let mut spectators = Vec::new();
     loop {
-        assert!(spectators.len() < 40, "32 MiB do not hold so many views");
+        assert!(spectators.len() <= 16, "each keeps 2 MiB of the 32");
         let (_, spectator) = connected_guest(&server).await;
         if spectator.request("joinSpectateBattle", &watch).await["code"] == "JOIN_FAILED" {
             break;
@@ -80,7 +80,7 @@ async fn spectators_that_do_not_fit_are_refused_and_evict_nobody() {
         spectators.push(spectator);
     }
     assert_goes_on(&battle).await;
-    assert!(spectators.len() > 20 && !server.has_logged(EVICTION));
+    assert!(spectators.len() > 10 && !server.has_logged(EVICTION));
 }
 
 #[tokio::test]

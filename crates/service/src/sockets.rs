@@ -26,8 +26,8 @@ pub trait Socket: BattleSubscriber + Any {
     fn notify(&self, notice: Notice<'_>);
     /// Returns whether the connection is closed.
     fn is_closed(&self) -> bool;
-    /// Returns whether the node can keep the buffer that a message of this size leaves behind.
-    fn has_room_for(&self, bytes: usize) -> bool;
+    /// Returns whether the node can keep the buffer that a spectator's view of this size leaves behind.
+    fn has_room_for(&self, view_bytes: usize) -> bool;
     /// Closes the transport, so that the client reconnects automatically.
     fn disconnect(&self, reason: DisconnectReason);
     /// Disconnects the client so that it does not reconnect automatically.

@@ -114,8 +114,9 @@ impl Socket for LocalSocket {
         }
     }
 
-    fn has_room_for(&self, bytes: usize) -> bool {
-        self.send_queue.traffic.account.has_room_for(bytes)
+    fn has_room_for(&self, view_bytes: usize) -> bool {
+        // A `FullStateMessage` has the view both as its data and as its delta.
+        self.send_queue.traffic.account.has_room_for(2 * view_bytes)
     }
 
     fn is_closed(&self) -> bool {
