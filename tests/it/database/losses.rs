@@ -154,3 +154,29 @@ async fn players_whose_rows_are_lost_play_on_and_are_no_easier_to_impersonate() 
     check(&server, &erased).await.assert_error(404, "PLAYER_NOT_FOUND", None);
     assert_eq!(database.sql("select count(*) from players"), "3");
 }
+
+#[tokio::test]
+async fn secret_id_is_enough_for_a_player_whose_row_and_address_are_lost() {
+    let mut old = Postgres::start().await;
+    let database = old.database();
+    let proxy = FaultProxy::to(old.port()).await;
+    let options = Server::with("GUEST_AUTH", "secret");
+    let mut server = database.through(proxy.port).configure(options).start().await;
+    server.kill9();
+    old.stop();
+    let new = old.copy().await;
+    old.start_again().await;
+    server.restart().await;
+    let (secret, email) = (guest(&server).await, "ann@game.example");
+    let public = database.sql("select id from players");
+    let code = code(&server, &database, email, &secret).await;
+    let bound = post(&server, BIND, &with_code(email, &code, &secret)).await;
+    assert_eq!(bound.status, 200, "{bound:?}");
+
+    server.kill9();
+    proxy.redirect_to(new.port());
+    server.restart().await;
+    let by_public_id = ClientBuilder::player(&server, &public).try_open().await;
+    assert!(by_public_id.is_err_and(|refusal| refusal.contains("TOKEN_REQUIRED")));
+    ClientBuilder::player(&server, &secret).open().await;
+}

@@ -58,10 +58,10 @@ fn known(cluster: &Cluster, id: PlayerId) -> Option<Known> {
         }
         let (name, external_id) = (name(machine, records, id), external_id(records, id));
         let has_login = machine.logins_of(records, id).next().is_some();
-        let is_protected = is_protected(records, id);
+        let (is_protected, has_secret) = (is_protected(records, id), has_secret_id(records, id));
         let has_been_used = name.is_some()
             || has_login
-            || has_secret_id(records, id)
+            || has_secret
             || machine.all_tickets_of(id).next().is_some()
             || machine.private_rooms_of(id).next().is_some()
             || !RatingsView::new(records).for_player(id).is_empty();
@@ -70,9 +70,10 @@ fn known(cluster: &Cluster, id: PlayerId) -> Option<Known> {
             name,
             is_only_linked: external_id.is_some() && !has_been_used,
             external_id,
-            // The tokens of an unproven binding may be a stranger's.
+            // A guest's client may keep only the secret id. The tokens of an unproven binding may be a stranger's.
             needs_protection: has_login
                 && !is_protected
+                && !has_secret
                 && !GuestAccess::of(records, id).is_unproven,
         })
     });
