@@ -119,6 +119,10 @@ for (const storage of ['the cluster', 'PostgreSQL']) {
       ])
       assert.match(await story.last().innerText(), new RegExp(`${b} wins?: said so`))
       assert.match(await page.getByLabel('State', { exact: true }).innerText(), /words\s+north, win/)
+      for (const [step, words] of [[`Waiting for ${a}`, 'none'], [`${a} chooses north`, 'north'], [`${b} chooses win`, 'north, win']]) {
+        await page.getByRole('button', { name: step }).click()
+        assert.match(await page.getByLabel('State', { exact: true }).innerText(), new RegExp(`words\\s+${words}\n`), step)
+      }
 
       await visit(page, `players/${seated[3].id}`)
       await row.waitFor()
@@ -140,6 +144,15 @@ for (const storage of ['the cluster', 'PostgreSQL']) {
         await page.getByText('1 player found.').waitFor()
         await page.getByRole('link', { name, exact: true }).waitFor()
       }
+    })
+
+    test('a search finds an accent in either encoding', async t => {
+      for (const form of ['NFC', 'NFD']) await account(node, `Émile ${form}`.normalize(form))
+      const page = await openConsole(t, browser, node, 'players')
+      await page.getByRole('searchbox').fill('Émile')
+      await page.getByText('2 players found.').waitFor()
+      await page.getByRole('searchbox').fill('Émile NFC'.normalize('NFD'))
+      await page.getByText('1 player found.').waitFor()
     })
 
     if (storage === 'PostgreSQL') {

@@ -152,7 +152,7 @@ const facts = (...items) =>
   )
 
 /**
- * A message with the state after it, or a call of scripted rules with the state that it met.
+ * A message with the state after it, or a call of scripted rules with the state after its first change.
  * @typedef {{name: string, kind: string, raw: unknown, words: () => Child, state: BattleState, turn: number, seats: Seats}} Step
  * @param {Message[]} messages
  * @param {BattleState} now
@@ -190,18 +190,22 @@ function story(messages, now, players, reason) {
   }
   const calls = now?.$record?.steps ?? []
   let taken = 0
-  /** @param {number} many @param {BattleState} state @returns {Step[]} */
-  const take = (many, state) =>
-    calls
-      .slice(taken, taken + many)
-      .map(raw => ({ name: `step ${(taken += 1)}`, kind: '', raw, words: () => tellCall(raw, seats), state, turn: 0, seats }))
+  /** The message whose state the last call shows. No later step goes back behind it. */
+  let reached = 0
+  /** @param {number} many @param {number} next the first message that these calls have caused @returns {Step[]} */
+  const take = (many, next) =>
+    calls.slice(taken, taken + many).map(raw => {
+      reached = Math.min(next, last)
+      while (reached < last && !messages[reached].stateDelta && messages[reached].type !== 'TURN_ACTION') reached += 1
+      return { name: `step ${(taken += 1)}`, kind: '', raw, words: () => tellCall(raw, seats), state: after[reached], turn: 0, seats }
+    })
   // Each call of the rules ends with a prompt, which the next call answers. Only a forfeit has none.
   const steps = messages.flatMap((message, at) => [
-    ...take(message.type === 'BATTLE_END' ? calls.length : 0, after[at - 1] ?? {}),
-    step(message, after[at]),
-    ...take(message.type === 'TURN_ACTION' ? 1 : 0, after[at]),
+    ...take(message.type === 'BATTLE_END' ? calls.length : 0, at),
+    step(message, after[Math.max(at, reached)]),
+    ...take(message.type === 'TURN_ACTION' ? 1 : 0, at + 1),
   ])
-  return steps.length > 0 ? [...steps, ...take(calls.length, state)] : []
+  return steps.length > 0 ? [...steps, ...take(calls.length, last)] : []
 }
 
 /** The state of a scripted battle, part by part. @param {unknown} state @param {Seats} seats */

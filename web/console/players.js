@@ -12,11 +12,23 @@ let search = ''
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let typing
 
+/** @typedef {{total: number, players: import('./types.js').PlayerRow[]}} Found */
+
+/** Searches for each encoding of a text's accents, which look the same. @param {string} text @param {AbortSignal} signal @returns {Promise<Found>} */
+async function find(text, signal) {
+  const spellings = [...new Set([text, text.normalize('NFC'), text.normalize('NFD')])]
+  /** @type {Found[]} */
+  const answers = await Promise.all(spellings.map(it => ask(`players?search=${encodeURIComponent(it)}`, { signal })))
+  const rows = answers.flatMap(it => it.players)
+  const players = [...new Map(rows.map(row => [row.playerId, row])).values()]
+  return { total: answers.reduce((sum, it) => sum + it.total, players.length - rows.length), players }
+}
+
 /** @param {string} _ @param {AbortSignal} signal */
 export async function players(_, signal) {
   const asked = search.trim()
-  /** @type {{total: number, players: import('./types.js').PlayerRow[]}} */
-  const { total, players: found } = await ask(asked ? `players?search=${encodeURIComponent(asked)}` : 'players', { signal })
+  /** @type {Found} */
+  const { total, players: found } = await (asked ? find(asked, signal) : ask('players', { signal }))
   return () => [
     h(
       'header',
