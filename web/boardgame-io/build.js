@@ -240,7 +240,7 @@ async function bundle(esbuild, name, options, watch, write) {
   /** @param {BuildResult} result */
   async function finish(result) {
     const [error] = result.errors
-    const location = error?.detail instanceof Error ? null : error?.location
+    const location = error && locationOf(error)
     const place = location ? `${location.file}:${location.line}: ` : ''
     try {
       if (error) throw new Error(error.text)
@@ -261,6 +261,13 @@ async function bundle(esbuild, name, options, watch, write) {
   const again = () => bundler.rebuild().catch(() => {})
   await (watch ? bundler.watch() : again().finally(() => bundler.dispose()))
   return { isBuilt: await first, again }
+}
+
+/** Returns the place of an error. An export that the generated entry misses is a mistake of the file that lacks it. @param {import('esbuild').Message} error */
+function locationOf({ detail, location, text }) {
+  if (detail instanceof Error || !location) return null
+  const [, file] = (location.file.startsWith('look:') && /^No matching export in "(.+?)"/.exec(text)) || []
+  return file ? { ...location, file, line: 1, column: 0 } : location
 }
 
 /** Puts the project's page and what the app sets up before `src/look`. @param {string[]} dirs @param {object | undefined} page @param {string[]} imports @returns {Plugin} */

@@ -270,7 +270,8 @@ export function toRules(game, options = {}) {
         } catch (error) {
           if (error instanceof Refusal) continue
           const frames = /** @type {Error} */ (error)?.stack?.match(/^ {4}at .*/gm) ?? []
-          return [`${choice.action} of player ${seat} fails with the arguments ${choice.args}: ${error}`, ...frames].join('\n')
+          const what = `${choice.action} of player ${seat} fails with the arguments ${choice.args} from \`enumerate\`: ${error}`
+          return [what, ...frames].join('\n')
         }
       }
       return true

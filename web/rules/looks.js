@@ -61,10 +61,20 @@ async function load(choose) {
   )
   app.redraw()
   const checked = looks
-  const found = answer.look === null ? null : await ask('look-fault').catch(() => null)
-  if (looks !== checked || !found?.fault) return
-  loadFault = found.fault
+  const fault = answer.look === null ? null : await check(answer.look).catch(() => null)
+  if (looks !== checked || !fault) return
+  loadFault = fault
   app.redraw()
+}
+
+/** Returns why a look does not load. A fault without a line, such as a missing export, gets the file. @param {string} code @returns {Promise<Fault | null>} */
+async function check(code) {
+  const { fault } = await ask('look-fault')
+  if (!fault || fault.where) return fault
+  // A bundle ends with its entry file, followed only by the list of exports and by comments.
+  const lines = code.replace(/\s*(export\s*\{[^}]*\};?\s*)?(\/\/# .*\s*)?$/, '').split('\n')
+  const end = await ask(`look-fault?line=${lines.length}&column=${lines[lines.length - 1].length || 1}`).catch(() => null)
+  return { ...fault, where: end?.fault?.where?.replace(/:\d+:\d+$/, '') }
 }
 
 /** Returns an error of the look with its place, for which it asks the server once. @param {string} error */

@@ -105,7 +105,7 @@ test('rules test says why a game cannot run', async () => {
   for (const [game, message] of [
     ['setup: () => ({ seen: new Set() }), moves: {}', /"seen" is an instance of Set/],
     ["validateSetupData: () => 'no map', moves: {}", /rejects its setupData: no map/],
-    [`moves: { go: ({ events }) => events.endTurn({ next: '2' }) }, ${ai}`, /moves.go of player 0 fails .* waits for\s+the players \["2"\]/],
+    [`moves: { go: ({ events }) => events.endTurn({ next: '2' }) }, ${ai}`, /moves.go of player 0 fails .*from\s+`enumerate`:.*waits\s+for\s+the\s+players\s+\["2"\]/s],
     [`moves: { go: ({ events }) => events.endGame('white') }, ${ai}`, /cannot tell who won from the gameover\s+"white"/],
   ]) assert.match(await failure(serverv2('rules', 'test', await built(project(`export default { ${game} }`)), '--battles', '1', '--seed', '1', '--jobs', '1')), message)
 })

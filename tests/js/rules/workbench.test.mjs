@@ -5,6 +5,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 
+import { build } from 'esbuild'
+
 import { startBrowser } from '../browser.mjs'
 import { launch, temporary } from '../programs.mjs'
 import { PATIENT, serverv2, startServer, writeFiles } from '../server.mjs'
@@ -133,6 +135,16 @@ test('the word game shows its spectators, and each mistake with its line', async
   }
 })
 
+test('a look without a default export is named by its file, also if it is bundled', async t => {
+  const dir = wordGame()
+  const { edit, lookError } = await open(t, dir)
+  edit('look.js', 'export default', 'export')
+  await lookError.getByText('The look can’t be loaded: look.js').waitFor()
+  writeFiles({ 'entry.js': "import { one } from './part.js'\nexport const draw = () => one()", 'part.js': 'export const one = () => 1' }, dir)
+  await build({ absWorkingDir: dir, entryPoints: ['entry.js'], outfile: 'look.js', bundle: true, format: 'esm', sourcemap: 'inline' })
+  await lookError.getByText('The look can’t be loaded: entry.js').waitFor()
+})
+
 test('a look that does not load is shown although it is folded, and nothing says that all is well', async t => {
   const dir = wordGame()
   const { page, edit, lookError } = await open(t, dir)
@@ -176,4 +188,6 @@ test('the mistakes in a boardgame.io project have their place in its game or its
     await shows(notice, `${file}:${line}`, to)
     await mend()
   }
+  edit('src/look.js', 'export default', 'export const draw =')
+  await lookError.getByText('The look can’t be loaded: src/look.js:1').waitFor()
 })
