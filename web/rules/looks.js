@@ -74,7 +74,7 @@ async function check(code) {
   // A bundle ends with its entry file, followed only by the list of exports and by comments.
   const lines = code.replace(/\s*(export\s*\{[^}]*\};?\s*)?(\/\/# .*\s*)?$/, '').split('\n')
   const end = await ask(`look-fault?line=${lines.length}&column=${lines[lines.length - 1].length || 1}`).catch(() => null)
-  return { ...fault, where: end?.fault?.where?.replace(/:\d+:\d+$/, '') }
+  return { ...fault, where: end?.fault?.where?.replace(/:\d+:\d+$/, '') ?? null }
 }
 
 /** Returns an error of the look with its place, for which it asks the server once. @param {string} error */
