@@ -50,6 +50,9 @@ test('the template is played to a win with its own board, and reloads when it is
   for (let disc = 0; disc < 7; disc++) await press(look(disc % 2 ? yellow : red), `Column ${3 + (disc % 2)}`)
   await Promise.all([result(red, 'You have won'), look(yellow).locator('.won').nth(3).waitFor()])
   await picture(red, 'four-in-a-row')
+  await yellow.setViewportSize({ width: 664, height: 300 })
+  await yellow.getByRole('button', { name: 'Actual size' }).waitFor()
+  await until('the whole board on a sideways phone', () => look(yellow).locator('html').evaluate(it => it.scrollHeight <= innerHeight + 2))
 
   const workbench = await open(`${url}/rules/`)
   const change = (file, from, to) => writeFileSync(join(dir, file), readFileSync(join(dir, file), 'utf8').replace(from, to))

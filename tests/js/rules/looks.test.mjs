@@ -80,6 +80,18 @@ test('a look is scaled to fit a window that shrinks between two steps', () => {
   assert.equal(nextFit(first, measured(600 / first.scale)).scale.toFixed(3), '0.750')
 })
 
+test('a board that grows with the width is scaled until it fits, unless it has no greatest width', () => {
+  const fitOf = widthMax => {
+    for (let fit = { ...UNSCALED, scale: 1 }; ; ) {
+      const [width, height] = [320 / fit.scale, 246 / fit.scale]
+      const next = nextFit(fit, [{ content: width, frame: width }, { content: Math.max(height, Math.min(width, widthMax)), frame: height }])
+      if (next === fit) return [fit.scale.toFixed(2), fit.scrolling]
+      fit = next
+    }
+  }
+  assert.deepEqual([fitOf(430), fitOf(Infinity)], [['0.57', []], ['1.00', [1]]])
+})
+
 /** Loads one asset in each way, and counts its visits. */
 const LOADER = `const image = src => new Promise((onload, onerror) => Object.assign(new Image(), { onload, onerror, src })).then(({ target }) => target.naturalWidth)
 const request = url => new Promise((resolve, onerror) => {
