@@ -1,10 +1,11 @@
-// Which numbers of a game without a look read as players.
+// Which numbers of a game without a look read as players, and how their names are written.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { label } from '../../web/game/json.js'
 import { Plain } from '../../web/game/plain.js'
+import { IN_CHINESE } from '../../web/play/chinese.js'
 
 const players = [{ id: 'id-of-ann', name: 'Ann' }, { id: 'id-of-bob', name: 'Bob' }]
 
@@ -27,4 +28,9 @@ test('amounts and places stay numbers', () => {
   assert.equal(read({ raiseBy: 1, reducedBy: 0 }), 'Raise by 1 · Reduced by 0')
   assert.equal(read({ from: 0, to: 1 }, [{ from: 0, to: 8 }]), 'From 0 · To 1')
   assert.doesNotMatch(read({ from: '0', to: '1' }, [{ from: '0', to: '8' }]), /Ann|Bob/)
+})
+
+test('in Chinese, a space stands only between a Latin name and a word', () => {
+  const said = ['Ann', '小明'].flatMap(name => [IN_CHINESE.winner(name), IN_CHINESE.wait(name)])
+  assert.deepEqual(said, ['Ann 获胜', '等待 Ann…', '小明获胜', '等待小明…'])
 })
