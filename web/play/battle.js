@@ -90,7 +90,7 @@ async function play() {
   while (queue.length > 0) {
     const [next] = queue.splice(0, 1)
     const { message } = next
-    const back = !message && next.state.status === 'On'
+    const back = !message && next.state.status === 'On' && !status.result
     showSides(next.state)
     if (back && !isWatching()) log(() => words().resumed)
     if (message) {

@@ -37,6 +37,12 @@ export const ending = { changed: () => {} }
 /** @param {Ended} it @param {BattleResult} record */
 const addRecord = (it, record) => Object.assign(it.shown, { result: endOf(record), players: withLeavers(it.shown.players, record) })
 
+/** Without their other fields, messages are not animated again. @param {readonly any[]} messages @returns {any[]} */
+const asHistory = messages => messages.map(({ type, sequenceId, data }) => ({ type, sequenceId, data }))
+
+/** Whether the client has dropped earlier messages, which it does not count as lost. @param {Status<any>['messages']} messages */
+const isCut = messages => messages.length >= MESSAGES_MAX && messages[0].type !== 'BATTLE_START'
+
 /** @param {Ended} it @param {string} reportId */
 async function addBoard(it, reportId) {
   for (const wait of REPORT_WAITS_MS) {
@@ -44,7 +50,7 @@ async function addBoard(it, reportId) {
     if (it !== ended) return
     const { final_state: view = {}, battle_messages: all = [] } = (await askReport(reportId, it.client.token)) ?? {}
     if (JSON.stringify(view) === '{}') continue
-    const messages = all.slice(-MESSAGES_MAX).map((/** @type {any} */ { type, sequenceId, data }) => ({ type, sequenceId, data }))
+    const messages = asHistory(all.slice(-MESSAGES_MAX))
     Object.assign(it.shown, { view, messages, lostMessages: all.length - messages.length })
     return ending.changed()
   }
@@ -53,8 +59,10 @@ async function addBoard(it, reportId) {
 /** @param {Ended} it @param {Link['battle']} battle */
 function addLink(it, battle) {
   // The server names no players to one who has left the battle and reloaded the page.
-  if (battle && it.shown.players.length === 0)
-    Object.assign(it.shown, { players: battle.players, seat: battle.players.findIndex(({ id }) => id === it.client.playerId) })
+  if (battle && it.shown.players.length === 0) {
+    const seat = battle.players.findIndex(({ id }) => id === it.client.playerId)
+    Object.assign(it.shown, { players: battle.players, seat: seat < 0 ? undefined : seat })
+  }
   if (!battle?.result) return
   addRecord(it, battle.result)
   if (it.lacksBoard && battle.reportId) addBoard(it, battle.reportId)
@@ -84,12 +92,23 @@ async function awaitRecord(it) {
   }
 }
 
-/** Shows a battle that the player was in before the page was loaded. @param {BattleClient<any>} client @param {NonNullable<Link['battle']>} battle */
-export function recall(client, battle) {
+/**
+ * Shows a battle that the player was in, or has watched, before the page was loaded.
+ * @param {BattleClient<any>} client
+ * @param {NonNullable<Link['battle']>} battle
+ * @param {Pick<Status<any>, 'view' | 'messages' | 'lostMessages'>} [board] The one that the page has kept, until a report replaces it.
+ */
+export function recall(client, battle, board) {
+  const role = battle.players.some(({ id }) => id === client.playerId) ? 'player' : 'spectator'
   const shown = {
-    battle: /** @type {Battle} */ ({ id: battle.id, role: 'player' }),
+    battle: /** @type {Battle} */ ({ id: battle.id, role }),
     players: NONE,
     result: { winner: null, reason: 'left' },
+    ...(board && {
+      view: board.view,
+      messages: asHistory(board.messages),
+      lostMessages: board.lostMessages + Number(isCut(board.messages)),
+    }),
   }
   addLink((ended = { client, shown, lacksBoard: true, isRecalled: true }), battle)
 }

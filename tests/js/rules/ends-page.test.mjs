@@ -75,12 +75,42 @@ test('the end has its rating, its board and an unrated rematch, also after a rel
   }
 })
 
+test('the final board survives a reload without a report, until it is closed', async () => {
+  const [ann, bob] = await queue(await serve({}, { ENABLE_BATTLE_REPORTS: 'false' }))
+  await press(ann, 'left')
+  await press(bob, 'win')
+  await sees(ann, '#end', 'Your rating')
+  await sees(ann, '#view', 'win')
+  await assertSurvivesReload(ann, '#view')
+  await assertSurvivesReload(ann, '#view')
+  await press(ann, 'Back to the start')
+  await until('no stored board', async () => !(await ann.evaluate(() => sessionStorage.getItem('play.board'))))
+})
+
+test('a spectator keeps the result and the board after a reload, until they close them', async () => {
+  const node = await serve()
+  const [ann] = await queue(node)
+  const cy = await open(`${node.url}/play/`, 'Cy')
+  await press(cy, 'Watch')
+  await cy.locator('#view').waitFor()
+  await press(ann, 'win')
+  await result(cy, 'Ann has won')
+  await sees(cy, '#view', 'win')
+  await assertSurvivesReload(cy, '#view')
+  await press(cy, 'Back to the start')
+  await cy.locator('#find').waitFor()
+  await cy.reload()
+  await cy.locator('#find').waitFor()
+})
+
 test('a first move that takes too long is named, and the card of a link claims no clocks', async () => {
   const blitz = 'id = "blitz"\nname = "Blitz"\ndefault = true\nabort_unplayed = true\n[clocks]\nturn = "5m"\nfirst_move = 2\n'
   const node = await serve({ 'rulesets/blitz.toml': blitz })
   const [ann, bob] = await queue(node)
   await sees(ann, '#reason', 'You did not make a first move in time. The battle was called off.')
   await sees(bob, '#reason', 'Ann did not make a first move in time. The battle was called off.')
+  await sees(bob, '#view', 'Has spoken')
+  await assertSurvivesReload(bob, '#view')
   const [id] = (await ann.evaluate(() => sessionStorage.getItem('play.battle'))).split(' ')
   const card = (await open(`${node.url}/play/?game=${id}`)).locator('#invited', { hasText: 'Ann did not make a first move' })
   assert.doesNotMatch(await card.innerText(), /per move/)
