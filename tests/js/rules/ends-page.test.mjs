@@ -142,7 +142,7 @@ test('a player who has left sees no board until the end, and then the final one'
   await assertSurvivesReload(cy, '#view')
 })
 
-test("a player who has left a room's battle and reloaded the page learns who has won", async () => {
+test('a player who has left the battle of a room and reloaded the page learns who has won', async () => {
   const ann = await open(`${(await serve(THREE)).url}/play/`, 'Ann')
   const link = await invite(ann)
   await press(ann, 'Add a bot')
