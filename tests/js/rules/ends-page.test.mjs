@@ -228,7 +228,7 @@ test('"Your games" shows a draw offer until it is answered', async () => {
   await sees(bob, '#games button:not(.asked)', 'Their turn')
 })
 
-test("on a phone held sideways, Bullseye's cards and its result are in view", async () => {
+test('on a phone held sideways, the cards and the result of Bullseye are in view', async () => {
   const node = await serve({}, example('bullseye'))
   const ann = await open(`${node.url}/play/`, 'Ann', { width: 664, height: 300 })
   await invite(ann)
