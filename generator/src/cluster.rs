@@ -200,7 +200,7 @@ impl Draw<'_> {
                 now,
             ))
         });
-        let protection = match self.below(5) {
+        let protection = match self.below(6) {
             0 => Protection::Ban(self.ban_target(), None, None),
             1 => Protection::Block(self.player(), self.player(), self.one_in(2)),
             2 => Protection::Guest(self.player()),
@@ -211,6 +211,7 @@ impl Draw<'_> {
                     GuestAccess { secrets, is_unproven: self.one_in(2) },
                 )
             }
+            4 => Protection::Unbound(self.player(), now),
             _ => Protection::LoginsEnded(self.player(), now),
         };
         Some(AdoptArchived {

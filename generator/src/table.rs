@@ -114,7 +114,7 @@ table! { |d|
         })?;
         3 ChangeAccess { player: d.player(), change: d.of([
             AccessChange::AddSecret([d.below(6) as u8; 32]), AccessChange::KeepOnly([d.below(6) as u8; 32], TokenId(d.player().0)),
-            AccessChange::MarkUnproven, AccessChange::RevokeUnproven,
+            AccessChange::MarkUnproven, AccessChange::RevokeUnproven, AccessChange::Unbind(WallTime(d.below(6) as u64)),
         ]) };
         1 SetOpenGuests { may_exist: d.one_in(2) };
         1 ProtectGuest { player: d.player() };

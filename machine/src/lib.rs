@@ -174,7 +174,7 @@ pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind
 pub use guests::visits::VisitsView;
 pub use guests::{
     GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_about_guests, is_open_guest,
-    is_protected,
+    is_protected, unbound_until,
 };
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,

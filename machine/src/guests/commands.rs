@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 use super::GuestAccess;
 use crate::accounts::external::check_size;
 use crate::applied::{Done, Issued};
+use crate::clock::WallTime;
 use crate::commands::CommandHandler;
 use crate::effect::Effect;
 use crate::guests;
 use crate::ids::{PlayerId, TokenId};
 use crate::levels::{DEFAULTS_LEVEL, PROTECTION_LEVEL};
 use crate::limits::SECRET_IDS_MAX;
-use crate::records::{Player, Single, single_key};
+use crate::records::{Player, Single, number, single_key};
 use crate::rejection::Rejection;
 use crate::restores::protections::Protection;
 use crate::state::{ApplyContext, Machine};
@@ -89,7 +90,7 @@ impl fmt::Display for ClaimGuest {
     }
 }
 
-/// Changes a player's [`GuestAccess`]. Idempotent.
+/// Changes a player's [`GuestAccess`], or ends their access by an email address. Idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeAccess {
     /// The player.
@@ -110,6 +111,8 @@ pub enum AccessChange {
     /// Ends all secret ids but the one with this hash, and all logins but this token's. Rejected if the player does not
     /// have that secret id.
     KeepOnly([u8; 32], TokenId),
+    /// Undoes the bindings of email addresses up to this time, in case the external database loses their unbinding.
+    Unbind(WallTime),
 }
 
 impl CommandHandler for ChangeAccess {
@@ -153,7 +156,17 @@ impl CommandHandler for ChangeAccess {
                 }
                 ctx.emit(Effect::PlayerVerified { player });
             }
+            AccessChange::Unbind(_) if !machine.uses_external_database() => {
+                return Err(Rejection::InputInvalid);
+            }
+            AccessChange::Unbind(until)
+                if guests::unbound_until(ctx.records, player) < Some(until) =>
+            {
+                ctx.records.set(guests::unbound_key(player), Some(number(until.0)));
+                machine.archive(ctx, &Protection::Unbound(player, until));
+            }
             AccessChange::AddSecret(_)
+            | AccessChange::Unbind(_)
             | AccessChange::MarkUnproven
             | AccessChange::RevokeUnproven => {}
         }
@@ -168,6 +181,7 @@ impl fmt::Display for ChangeAccess {
             AccessChange::MarkUnproven => "mark-unproven",
             AccessChange::RevokeUnproven => "revoke-unproven",
             AccessChange::KeepOnly(..) => "keep-only",
+            AccessChange::Unbind(_) => "unbind",
         };
         write!(f, "change-access {} {change}", self.player)
     }

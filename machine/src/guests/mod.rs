@@ -11,6 +11,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::clock::WallTime;
 use crate::codec;
 use crate::erasures::ErasuresView;
 use crate::ids::{InvalidId, NanoId, PlayerId};
@@ -106,6 +107,10 @@ fn access_key(player: PlayerId) -> Vec<u8> {
     KeyKind::GUEST_ACCESS.key(&[player.as_str().as_bytes()])
 }
 
+fn unbound_key(player: PlayerId) -> Vec<u8> {
+    KeyKind::UNBOUND.key(&[player.as_str().as_bytes()])
+}
+
 fn secret_key(hash: &[u8; 32]) -> Vec<u8> {
     KeyKind::SECRET_ID.key(&[hash])
 }
@@ -123,6 +128,11 @@ pub fn is_protected(records: &dyn Records, player: PlayerId) -> bool {
 /// Returns whether this player has a secret id, and so cannot be reached by their public id alone.
 pub fn has_secret_id(records: &dyn Records, player: PlayerId) -> bool {
     !GuestAccess::of(records, player).secrets.is_empty()
+}
+
+/// Returns the time, by an external database's clock, up to which this player's bindings of email addresses are undone.
+pub fn unbound_until(records: &dyn Records, player: PlayerId) -> Option<WallTime> {
+    records.get(&unbound_key(player)).map(|value| WallTime(records::read_number(&value)))
 }
 
 /// Returns whether an account without an email address is an open guest's, who has nothing but their public id.
@@ -159,5 +169,6 @@ pub(crate) fn protect(records: &mut dyn Records, player: PlayerId) {
 /// Removes all of this about a player whose account is deleted.
 pub(crate) fn forget(records: &mut dyn Records, player: PlayerId) {
     records.set(key(player), None);
+    records.set(unbound_key(player), None);
     GuestAccess::default().store(records, player);
 }

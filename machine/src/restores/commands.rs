@@ -18,7 +18,7 @@ use crate::codec::{self, Added};
 use crate::commands::CommandHandler;
 use crate::correspondence::CorrespondenceView;
 use crate::erasures::state::check_not_erased;
-use crate::guests::commands::ProtectGuest;
+use crate::guests::commands::{AccessChange, ChangeAccess, ProtectGuest};
 use crate::ids::{PlayerId, RoomId, RuleSetId};
 use crate::levels::{DEFAULTS_LEVEL, EPOCH_LEVEL, RESULTS_LEVEL};
 use crate::limits::{ADOPTED_MAX, END_REASON_BYTES_MAX, RESTORED_MAX, truncated};
@@ -129,7 +129,8 @@ impl CommandHandler for AdoptArchived {
     const IS_LARGE: bool = true;
 
     fn required_level(&self) -> u32 {
-        let has_access = self.protections.iter().any(|it| matches!(it, Protection::Access(..)));
+        let is_access = |it: &_| matches!(it, Protection::Access(..) | Protection::Unbound(..));
+        let has_access = self.protections.iter().any(is_access);
         let level = if has_access { DEFAULTS_LEVEL } else { Self::LEVEL };
         level.max(codec::layout_of(&self.results))
     }
@@ -252,6 +253,9 @@ fn adopt_protection(
         Protection::Access(player, ref access) => {
             check_not_erased(ctx, player)?;
             machine.set_access(ctx, player, access.clone())?;
+        }
+        Protection::Unbound(player, until) => {
+            ChangeAccess { player, change: AccessChange::Unbind(until) }.apply(machine, ctx)?;
         }
     }
     Ok(())

@@ -37,6 +37,8 @@ pub enum Protection {
     LoginsEnded(PlayerId, WallTime),
     /// This player's secret ids. Requires feature level 15.
     Access(PlayerId, GuestAccess),
+    /// The email addresses that this player bound up to this time are unbound. Requires feature level 15.
+    Unbound(PlayerId, WallTime),
 }
 
 impl Protection {
@@ -49,6 +51,7 @@ impl Protection {
             Self::Logout(token, _) => format!("logout {}", token.family()),
             Self::LoginsEnded(player, _) => format!("logins {player}"),
             Self::Access(player, _) => format!("access {player}"),
+            Self::Unbound(player, _) => format!("unbound {player}"),
         }
     }
 
@@ -56,9 +59,10 @@ impl Protection {
     pub fn players(&self) -> Vec<PlayerId> {
         match *self {
             Self::Block(by, target, _) => vec![by, target],
-            Self::Guest(player) | Self::LoginsEnded(player, _) | Self::Access(player, _) => {
-                vec![player]
-            }
+            Self::Guest(player)
+            | Self::LoginsEnded(player, _)
+            | Self::Access(player, _)
+            | Self::Unbound(player, _) => vec![player],
             Self::Ban(..) | Self::Logout(..) => Vec::new(),
         }
     }
@@ -221,13 +225,19 @@ impl Machine {
                 player(key).map(|it| Protection::Access(it, GuestAccess::of(records, it)))
             })
         };
-        let first_pages: [&dyn Fn() -> Vec<Protection>; 6] = [
+        let unbound = |after: &[_]| {
+            by_players(KeyKind::UNBOUND, after, |_, key, value| {
+                Some(Protection::Unbound(player(key)?, WallTime(read_number(value))))
+            })
+        };
+        let first_pages: [&dyn Fn() -> Vec<Protection>; 7] = [
             &|| bans(None),
             &|| logouts(None),
             &|| logins(&[]),
             &|| blocks(&[]),
             &|| guests(&[]),
             &|| access(&[]),
+            &|| unbound(&[]),
         ];
         let (page, next_kind) = match after {
             None => (Vec::new(), 0),
@@ -237,6 +247,7 @@ impl Machine {
             Some(&Protection::Block(by, target, _)) => (blocks(&[by, target]), 4),
             Some(&Protection::Guest(player)) => (guests(&[player]), 5),
             Some(&Protection::Access(player, _)) => (access(&[player]), 6),
+            Some(&Protection::Unbound(player, _)) => (unbound(&[player]), 7),
         };
         let later = first_pages[next_kind..].iter().map(|first_page| first_page());
         [page].into_iter().chain(later).find(|it| !it.is_empty()).unwrap_or_default()
@@ -261,6 +272,7 @@ impl Machine {
             Protection::Logout(token, until) => until <= now || self.is_revoked(records, token),
             Protection::LoginsEnded(player, at) => Self::logins_ended(records, player) >= Some(at),
             Protection::Access(player, ref access) => GuestAccess::of(records, player) == *access,
+            Protection::Unbound(player, at) => guests::unbound_until(records, player) >= Some(at),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use serverv2_machine::{
     AccessChange, AdoptArchived, ChangeAccess, Command, Entry, GuestAccess, Machine, MemoryRecords,
-    NodeUp, Protection, RaiseLevel, SetOpenGuests,
+    NodeUp, Protection, RaiseLevel, SetOpenGuests, WallTime,
 };
 
 use crate::{proposal, scripted_state_with, session};
@@ -30,7 +30,13 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let to_named_entry = |(number, (name, command))| {
         (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })
     };
-    (1500..).zip(commands()).map(to_named_entry).collect()
+    let player = session("ann", "1").player;
+    let protections = vec![Protection::Unbound(player, WallTime(7))];
+    let unbindings = [
+        ("unbind", ChangeAccess { player, change: AccessChange::Unbind(WallTime(7)) }.into()),
+        ("adopt-unbound", AdoptArchived { results: Vec::new(), protections }.into()),
+    ];
+    (1500..).zip(commands().into_iter().chain(unbindings)).map(to_named_entry).collect()
 }
 
 /// Returns a state with a secret id and an unproven binding.

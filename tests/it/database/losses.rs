@@ -2,11 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::{BIND, check, code, post, with_code};
+use super::{BIND, SEND, check, code, post, with_code};
 use crate::control::{run_cli, success_output};
 use crate::harness::fault_proxy::FaultProxy;
 use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::Options;
+use crate::harness::relay::code_in;
 use crate::harness::{ClientBuilder, Http, Server, TestBattle, eventually, guest};
 use crate::reports::surrender;
 
@@ -179,4 +180,84 @@ async fn secret_id_is_enough_for_a_player_whose_row_and_address_are_lost() {
     let by_public_id = ClientBuilder::player(&server, &public).try_open().await;
     assert!(by_public_id.is_err_and(|refusal| refusal.contains("TOKEN_REQUIRED")));
     ClientBuilder::player(&server, &secret).open().await;
+}
+
+/// Binds an address without a token, and returns the access token.
+async fn bind(server: &Server, database: &Database, email: &str, player: &str) -> String {
+    let code = code(server, database, email, player).await;
+    let bound = post(server, BIND, &with_code(email, &code, player)).await;
+    assert_eq!(bound.status, 200, "{bound:?}");
+    text(&bound.json()["auth"]["accessToken"])
+}
+
+/// Tries to recover an account by an address that its row has. Returns the status.
+async fn recover(server: &Server, email: &str) -> u16 {
+    let earlier = server.log().find(|line| line.contains(email));
+    let sent = post(server, SEND, &json!({"email": email, "purpose": "recover"})).await;
+    assert_eq!(sent.status, 200, "{sent:?}");
+    let is_new = |line: &str| line.contains(email) && Some(line) != earlier.as_deref();
+    let mail = eventually("the email", async || server.log().find(is_new), Option::is_some).await;
+    let form = json!({"email": email, "code": code_in(&mail.expect("the line was found"))});
+    post(server, "/api/v1/email/recover", &form).await.status.as_u16()
+}
+
+#[tokio::test]
+async fn unbound_addresses_stay_unbound() {
+    let mut old = Postgres::start().await;
+    let database = old.database();
+    let proxy = FaultProxy::to(old.port()).await;
+    let options = Server::with("GUEST_AUTH", "open");
+    let mut server = database.through(proxy.port).configure(options).start().await;
+    let open = guest(&server).await;
+    server.kill9();
+    server.set_env("GUEST_AUTH", "secret");
+    server.restart().await;
+    let secret = guest(&server).await;
+    let [strangers, own, next] = ["eve@game.example", "ann@game.example", "new@game.example"];
+    bind(&server, &database, strangers, &open).await;
+    let token = bind(&server, &database, own, &secret).await;
+    // The old primary's clock is ahead of the new one's.
+    database.sql("update players set email_bound_at = email_bound_at + interval '1 day'");
+
+    server.kill9();
+    old.stop();
+    let new = old.copy().await;
+    old.start_again().await;
+    server.restart().await;
+    success_output(&run_cli(&server, &["player", "unbind", &open, "--id"]).await);
+    let unbind = Http::post(&server, "/api/v1/email/unbind").json(&json!({"playerId": secret}));
+    let unbound = unbind.header("authorization", &format!("Bearer {token}")).send().await;
+    assert_eq!(unbound.status, 200, "{unbound:?}");
+    let copies = "select count(*) from serverv2.requests where key like 'unbound %'";
+    eventually("the copies", async || database.sql(copies), |count| count == "2").await;
+
+    // The addresses do not count even before the leader has removed them.
+    server.kill9();
+    let database = database.through(new.port());
+    database.sql("alter table players add constraint no_repair check (email is not null)");
+    proxy.redirect_to(new.port());
+    server.restart().await;
+    for (email, player) in [(strangers, &open), (own, &secret)] {
+        assert_eq!(recover(&server, email).await, 404);
+        ClientBuilder::player(&server, player).open().await;
+    }
+    database.sql("alter table players drop constraint no_repair");
+    let addresses = async || database.sql("select count(email) from players");
+    eventually("the repair", addresses, |count| count == "0").await;
+
+    // A later binding outlasts the next repair.
+    bind(&server, &database, next, &secret).await;
+    database.sql("delete from serverv2.requests where key = 'complete' or key like 'unbound %'");
+    eventually("the copies", async || database.sql(copies), |count| count == "2").await;
+    assert_eq!(recover(&server, next).await, 200);
+
+    // A cluster that replaces this one adopts the unbindings.
+    server.kill9();
+    database.sql(&format!(
+        "update players set email = '{strangers}', email_verified = true, is_registered = true, \
+         email_bound_at = now() where id = '{open}'"
+    ));
+    let options = database.configure(Server::with("GUEST_AUTH", "secret"));
+    let server = database.take_over(options).start().await;
+    ClientBuilder::player(&server, &open).open().await;
 }

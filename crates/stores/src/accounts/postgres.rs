@@ -21,9 +21,10 @@ use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
-    Command, CreatePlayer, Email, IssueTokens, Issued, LinkPlayer, OpenExternalSession,
-    OpenSession, Player, PlayerId, ProtectGuest, RefreshExternalTokens, RefreshTokens, Rejection,
-    RenamePlayer, ScopedKey, TokenLifetimes, external_id,
+    AccessChange, ChangeAccess, Command, CreatePlayer, DEFAULTS_LEVEL, Email, IssueTokens, Issued,
+    LinkPlayer, OpenExternalSession, OpenSession, Player, PlayerId, ProtectGuest,
+    RefreshExternalTokens, RefreshTokens, Rejection, RenamePlayer, ScopedKey, TokenLifetimes,
+    external_id, unbound_until,
 };
 use serverv2_raft::Cluster;
 use tokio::sync::Semaphore;
@@ -56,6 +57,7 @@ pub(crate) mod requirements;
 pub(crate) mod results;
 mod succession;
 mod tls;
+mod unbound;
 pub mod value;
 
 pub use epoch::Takeover;
@@ -181,6 +183,10 @@ impl PostgresAccounts {
         self.cluster.read(|_, records| lost::is_erased(records, id)).value
     }
 
+    fn corrected(&self, player: Player) -> Player {
+        self.cluster.read(|_, records| unbound::correct(records, player)).value
+    }
+
     /// Issues the first token pair to a client that has proved to be this player.
     async fn issue_tokens(
         &self,
@@ -197,7 +203,11 @@ impl Accounts for PostgresAccounts {
         if self.is_erased(id) {
             return Box::pin(async { Ok(None) });
         }
-        Box::pin(self.query(move |_| lost::find_or_restore(&self.database.pool, &self.cluster, id)))
+        Box::pin(async move {
+            let found =
+                self.query(|_| lost::find_or_restore(&self.database.pool, &self.cluster, id));
+            Ok(found.await?.map(|player| self.corrected(player)))
+        })
     }
 
     fn player_for_auth(&self, id: PlayerId) -> StoreFuture<'_, Option<Player>> {
@@ -217,7 +227,8 @@ impl Accounts for PostgresAccounts {
     fn player_by_email(&self, email: Email) -> StoreFuture<'_, Option<Player>> {
         Box::pin(async move {
             let found = self.query(|_| players::by_email_address(&self.database.pool, &email));
-            Ok(found.await?.filter(|player| !self.is_erased(player.id)))
+            let found = found.await?.map(|player| self.corrected(player));
+            Ok(found.filter(|player| player.is_registered() && !self.is_erased(player.id)))
         })
     }
 
@@ -271,7 +282,7 @@ impl Accounts for PostgresAccounts {
             let change = |_| players::rename(&self.database.pool, &rename, key.as_ref());
             let player = self.query(change).await?;
             self.auth_cache.invalidate(player.id);
-            Ok(player)
+            Ok(self.corrected(player))
         })
     }
 
@@ -318,8 +329,9 @@ impl Accounts for PostgresAccounts {
 
     fn bind_email(&self, binding: EmailBinding) -> StoreFuture<'_, Issued> {
         Box::pin(async move {
+            let until = self.cluster.read(|_, it| unbound_until(it, binding.player)).value;
             let bind = |maybe_committed| {
-                codes::bind(&self.database.pool, &self.codes, &binding, maybe_committed)
+                codes::bind(&self.database.pool, &self.codes, &binding, until, maybe_committed)
             };
             let player = self.query(bind).await?;
             self.auth_cache.invalidate(player.id);
@@ -333,18 +345,35 @@ impl Accounts for PostgresAccounts {
                 codes::recover(&self.database.pool, &self.codes, &code, maybe_committed)
             };
             let player = self.query(recover).await?;
+            // This node may not have heard of the unbinding yet.
+            let read = self.cluster.read_linearizable(|_, it| unbound::correct(it, player));
+            let player = read.await?.value;
+            if !player.is_registered() {
+                return Err(Rejection::EmailUnbound.into());
+            }
             self.issue_tokens(player, lifetimes, None).await
         })
     }
 
     fn unbind_email(&self, player: PlayerId) -> StoreFuture<'_, ()> {
         Box::pin(async move {
-            self.query(|maybe_committed| {
-                players::unbind(&self.database.pool, player, maybe_committed)
-            })
-            .await?;
+            let account = self.player(player).await?.ok_or(Rejection::PlayerUnknown)?;
+            if !account.is_registered() {
+                return Err(Rejection::EmailUnbound.into());
+            }
+            let until = unbound::bound_at(&account);
+            if self.cluster.read(|machine, _| machine.level()).value >= DEFAULTS_LEVEL {
+                let change = AccessChange::Unbind(until);
+                self.cluster.propose(ChangeAccess { player, change }, None).await?;
+            }
+            let remove = |_| async {
+                let mut tx = self.database.pool.begin().await?;
+                unbound::remove(&mut tx, &[(player, until)]).await?;
+                tx.commit().await
+            };
+            let removed = self.query(remove).await;
             self.auth_cache.invalidate(player);
-            Ok(())
+            removed
         })
     }
 

@@ -178,23 +178,6 @@ pub(super) async fn rename(
     Ok(player)
 }
 
-pub(super) async fn unbind(
-    pool: &Arc<PgPool>,
-    id: PlayerId,
-    maybe_committed: bool,
-) -> Result<(), QueryError> {
-    let mut tx = pool.begin().await?;
-    let sql = "select email from players where id = $1 for update";
-    let row = tx.row(sql, &[id.to_string().into()]).await?.ok_or(Rejection::PlayerUnknown)?;
-    if row.try_get::<_, Option<String>>(0)?.is_none() {
-        return if maybe_committed { Ok(()) } else { Err(Rejection::EmailUnbound.into()) };
-    }
-    let sql = "update players set email = null, email_verified = false, email_bound_at = null, \
-               is_registered = false where id = $1";
-    tx.run(sql, &[id.to_string().into()]).await?;
-    tx.commit().await
-}
-
 fn check_name(name: &str) -> Result<(), Rejection> {
     let fits = (1..=NAME_CHARS_MAX).contains(&name.chars().count());
     if fits { Ok(()) } else { Err(Rejection::NameInvalid) }

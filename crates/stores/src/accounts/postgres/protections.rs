@@ -15,8 +15,8 @@ use serverv2_machine::{PlayerId, Protection};
 use serverv2_raft::Cluster;
 
 use super::error::QueryError;
-use super::lost;
 use super::pool::{PgPool, PgTransaction, SET_SCAN_TIMEOUT};
+use super::{lost, unbound};
 
 /// Returns the Unix time in milliseconds until which a protection is in force. Without an end, it is [`i64::MAX`].
 fn end_ms(protection: &Protection) -> i64 {
@@ -55,6 +55,12 @@ pub(crate) async fn write(
     let mut tx = pool.begin().await?;
     let players: Vec<_> = changes.iter().flat_map(|(_, it)| it.players()).collect();
     lost::restore(&mut tx, cluster, &players).await?;
+    let unbinding = |(_, it): &(u64, Protection)| match *it {
+        Protection::Unbound(player, until) => Some((player, until)),
+        _ => None,
+    };
+    let unbindings: Vec<_> = changes.iter().filter_map(unbinding).collect();
+    unbound::remove(&mut tx, &unbindings).await?;
     tx.run(sql, &values).await?;
     if let Some((previous, (last, _))) = previous.zip(changes.last()) {
         let sql = "update serverv2.requests set kind = $2, player = convert_to($2, 'UTF8') \
