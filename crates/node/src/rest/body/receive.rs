@@ -36,7 +36,7 @@ impl BodyReservation {
     /// Grows the reservation to `bytes` in total. It never shrinks.
     fn grow(&mut self, bytes: usize) -> Result<(), ApiError> {
         let fits = self.0.try_grow(bytes.saturating_sub(ALLOWANCE_BYTES));
-        fits.ok_or_else(ApiError::unavailable)
+        if fits { Ok(()) } else { Err(ApiError::unavailable()) }
     }
 }
 
