@@ -158,6 +158,8 @@ export async function refreshLink() {
   if (!link || page.state.isBusy) return
   dispatch({ type: 'link', link: { ...link, of } })
   if (invitation && link.host?.id === guest.stored?.playerId && link.host) dispatch({ type: 'failed', code: 'OWN_INVITATION', message: '' })
+  // Following it would reconnect a player whom the server has disconnected, and hide the reason.
+  if (page.state.status.closed) return
   if ((room || invitation) && link.battle && page.state.address.game === link.battle.id) await followAddress()
 }
 
