@@ -50,7 +50,7 @@ export async function disagreements(person, truth) {
     checks.seat = [Boolean(battle) === (screen.name === 'battle'), battle ? 'does not see their battle' : 'sees a battle that is over']
     checks.queue = [truth.queued.includes(name) === (screen.name === 'looking' || screen.buttons.includes('Cancel')), 'disagrees with the queue']
     checks.announcement = [screen.text.includes(expected.announcement ?? ''), 'does not see the announcement']
-    checks.link = [!expected.isVisiting || screen.name !== 'lobby' || /invites you|you can watch|no longer valid| – \S+\s+.+ · /.test(screen.text), 'is not told what has become of a link']
+    checks.link = [!expected.isVisiting || screen.name !== 'lobby' || /invites you|you can watch|no longer valid| – \S+\s+(.+\n+)?.+ · /.test(screen.text), 'is not told what has become of a link']
     checks.invitation = [!expected.link || screen.name !== 'lobby', 'is not in the room of a valid invitation']
   }
   if (battle?.bids && screen.name === 'battle') {
