@@ -151,7 +151,6 @@ test('five friends play three games in one room, through a locked phone, a leave
   await sees(ann, '#versus .gone', 'Bob')
   await bob.unlock()
   await sees(bob, '#notice', 'You were removed while you were away.')
-  await bob.locator('#find:enabled').waitFor()
   await inspect(bob, 'evening-removed')
   await allPress([ann, cat], 'vote')
   for (const page of [cat, dan]) await result(page, 'Your side has won!')

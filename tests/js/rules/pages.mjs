@@ -1,6 +1,5 @@
 // Helpers for the tests of /play/. SCREENSHOTS names a directory for pictures of the pages.
 
-import assert from 'node:assert/strict'
 import { join } from 'node:path'
 
 import axe from 'axe-core'
@@ -57,12 +56,21 @@ export async function picture(page, name) {
   await page.setViewportSize(own)
 }
 
-/** Fails if axe-core finds something serious in a page or a frame, without the frames inside it. @param {Page | Frame} frame @param {string} name */
+/**
+ * Fails if axe-core finds something serious in a page or a frame, without the frames inside it. It misjudges what changes
+ * while it runs, such as a button that becomes enabled, so only a finding that lasts counts.
+ * @param {Page | Frame} frame
+ * @param {string} name
+ */
 export async function assertAccessible(frame, name) {
   if (!(await frame.evaluate(() => 'axe' in window))) await frame.evaluate(axe.source)
-  const { violations } = await frame.evaluate(() => window.axe.run({ iframes: false, resultTypes: ['violations'] }))
-  const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical')
-  assert.deepEqual(serious.map(({ id, nodes }) => `${id}: ${nodes.map(it => it.target)}`), [], name)
+  let found
+  await until(() => `${name} to be free of ${found.join('; ')}`, async () => {
+    const { violations } = await frame.evaluate(() => window.axe.run({ iframes: false, resultTypes: ['violations'] }))
+    const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical')
+    found = serious.map(({ id, nodes }) => `${id}: ${nodes.map(it => it.target)}`)
+    return found.length === 0
+  })
 }
 
 /** Checks a screen at both sizes, and with axe-core. @param {Page} page @param {string} name */
