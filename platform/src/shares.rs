@@ -1,6 +1,6 @@
 //! Divides the [memory limit](crate::memory::limit) among a node's queues and caches.
 //!
-//! All shares together leave more than a quarter for the program, the replicated state and the rules processes.
+//! All shares together leave at least a quarter for the program, the replicated state and the rules processes.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
@@ -35,6 +35,12 @@ pub static NOTICES: Share = Share::new(1).at_most_mib(32);
 pub static RELAY: Share = Share::new(1).at_most_mib(32);
 /// The changed records that wait for a snapshot. As many again may be in one that is being written.
 pub static LAYER: Share = Share::new(2).at_most_mib(32);
+/// This node's proposals, until they are applied.
+pub static PROPOSALS: Share = Share::new(1).at_most_mib(64);
+/// The effects that wait for delivery.
+pub static FEED: Share = Share::new(2).at_most_mib(128);
+/// The work for battle workers that the replicated state does not hold too: choices, and the inputs of removed rooms.
+pub static MAILBOXES: Share = Share::new(1).at_most_mib(64);
 
 /// Sets the memory limit, in bytes.
 pub fn set_limit(bytes: u64) {
@@ -42,6 +48,7 @@ pub fn set_limit(bytes: u64) {
 }
 
 /// A part of the memory limit. Its user either counts for itself, or holds [`Charge`]s.
+#[derive(Debug)]
 pub struct Share {
     parts: u64,
     bytes_max: u64,
@@ -49,7 +56,8 @@ pub struct Share {
 }
 
 impl Share {
-    const fn new(parts: u64) -> Self {
+    /// Creates a share of this many 64ths.
+    pub const fn new(parts: u64) -> Self {
         Self { parts, bytes_max: u64::MAX, charged: AtomicUsize::new(0) }
     }
 
@@ -79,9 +87,16 @@ impl Share {
         }
         Charge { share: self, bytes }
     }
+
+    /// Counts these bytes if they [fit](Charge::try_grow).
+    pub fn try_charge(&'static self, bytes: usize) -> Option<Charge> {
+        let mut charge = self.charge(0);
+        charge.try_grow(bytes).then_some(charge)
+    }
 }
 
 /// Bytes that count towards a share until this is dropped.
+#[derive(Debug)]
 pub struct Charge {
     share: &'static Share,
     bytes: usize,
@@ -120,11 +135,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_of_a_node_with_two_peers_leave_160_of_512_mib() {
+    fn shares_of_a_node_with_two_peers_leave_128_of_512_mib() {
         let battles = [&VIEWS, &RECORDERS, &RECORDINGS, &TRANSCRIPTS, &ENDED_BATTLES];
         let clients = [&CLIENTS, &BODIES, &NOTICES, &PAGES, &WATCHED_BATTLES, &UNSTORED_REPORTS];
-        let all = battles.into_iter().chain(clients).chain([&RELAY, &RELAY, &LAYER, &LAYER]);
-        assert_eq!(all.map(|it| it.bytes_at(512 << 20)).sum::<usize>() >> 20, 512 - 160);
+        let log = [&PROPOSALS, &FEED, &MAILBOXES, &RELAY, &RELAY, &LAYER, &LAYER];
+        let all = battles.into_iter().chain(clients).chain(log);
+        assert_eq!(all.map(|it| it.bytes_at(512 << 20)).sum::<usize>() >> 20, 512 - 128);
     }
 
     #[test]

@@ -106,6 +106,7 @@ pub mod formats {
 
 /// Limits on peers and unauthenticated connections, exported for the documentation.
 pub mod limits {
+    pub use crate::consensus::sequencer::WAITING_BYTES_MAX;
     pub use crate::node::server::{CONNECTIONS_MAX, HANDSHAKE_TIMEOUT, UNAUTHENTICATED_MAX};
     pub use crate::transport::frame::{FRAME_BYTES_MAX, HANDSHAKE_BYTES_MAX};
 }

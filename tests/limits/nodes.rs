@@ -2,6 +2,7 @@
 
 use serverv2_gateway::announce::local;
 use serverv2_machine::limits::{NODES_MAX, REPLIES_PER_NODE_MAX};
+use serverv2_platform::shares;
 use serverv2_raft::{NOTICE_BYTES_MAX, limits};
 
 use super::{LimitRow, bytes, count, setting_default, time};
@@ -21,5 +22,17 @@ pub(super) fn rows() -> Vec<LimitRow> {
             "few, because the Raft log commits thousands per second",
             "rejected as if there were no quorum; safe to retry"),
         ("Requests of one node whose replies are remembered", count(REPLIES_PER_NODE_MAX), "as many as are waiting", "rejected in the same way"),
+        ("Size of one node's requests waiting for commit", bytes(shares::PROPOSALS.bytes_at(u64::MAX)),
+            "those up to 1 KiB are exempt; [less](../deploy.md#resource-limits) below 4 GiB of memory",
+            "rejected in the same way"),
+        ("Requests of all nodes waiting on the leader", bytes(limits::WAITING_BYTES_MAX),
+            "at most 1 MiB per node",
+            "their node sends them again"),
+        ("Effects waiting for delivery on one node", bytes(shares::FEED.bytes_at(u64::MAX)),
+            "a few entries; [less](../deploy.md#resource-limits) below 4 GiB of memory",
+            "they are skipped, and clients are brought up to date from the state"),
+        ("Choices and inputs waiting for the battle workers of one node", bytes(shares::MAILBOXES.bytes_at(u64::MAX)),
+            "only choices above 1 KiB and the inputs of removed rooms count, because the state holds the other inputs; [less](../deploy.md#resource-limits) below 4 GiB of memory",
+            "a choice is sent again; a room is closed without its last messages"),
     ]
 }

@@ -36,6 +36,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use serverv2_machine::{NodeId, NumberedInput, RoomId, Seat, SessionKey, SocketId};
+use serverv2_platform::shares;
 use serverv2_raft::Cluster;
 use tokio::time::Instant;
 
@@ -260,7 +261,7 @@ impl BattleHost {
 
     /// Reports that the room has been removed from the state machine.
     pub fn removed(&self, room: RoomId) {
-        self.mailbox(room).write(room, |work| work.removed = true);
+        self.mailbox(room).write(room, |work| work.remove(&shares::MAILBOXES));
     }
 
     /// Reports that the room has a new coordinator.

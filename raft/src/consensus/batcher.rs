@@ -20,6 +20,7 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use futures::{FutureExt as _, poll};
 use serverv2_machine::limits::{ENTRY_BYTES_MAX, ENTRY_PROPOSALS_MAX, PROPOSAL_BYTES_MAX};
 use serverv2_machine::{Command, Entry, LogTime, Proposal, ScopedKey, WallTime, encoded_len};
+use serverv2_platform::shares::{Charge, Share};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
@@ -38,6 +39,8 @@ const ENTRY_OVERHEAD_BYTES: usize = 256;
 /// Maximum number of batches in flight: enough that proposals do not wait under light load, and few enough that batches
 /// are large under heavy load.
 const IN_FLIGHT_MAX: usize = 4;
+/// A proposal up to this size is limited only in number, so that large ones cannot keep out moves and heartbeats.
+const EXEMPT_BYTES_MAX: usize = 1024;
 const RETRY_FIRST: Duration = Duration::from_millis(2);
 const RETRY_MAX: Duration = Duration::from_millis(100);
 
@@ -81,6 +84,7 @@ pub(crate) struct PendingProposal {
     rejected: oneshot::Sender<ProposeError>,
     /// Keeps the request open while the proposal exists.
     _hold: RequestGuard,
+    _charge: Option<Charge>,
 }
 
 /// The caller's handle to a pending proposal.
@@ -118,9 +122,27 @@ impl PendingProposal {
         let (rejected, receiver) = oneshot::channel();
         let handle = ProposalHandle { phase: Arc::clone(&phase), rejected: receiver };
         Ok((
-            Self { proposal, bytes, needs_own_entry, deadline, phase, rejected, _hold: hold },
+            Self {
+                proposal,
+                bytes,
+                needs_own_entry,
+                deadline,
+                phase,
+                rejected,
+                _hold: hold,
+                _charge: None,
+            },
             handle,
         ))
+    }
+
+    /// Counts the proposal towards a share of memory for as long as it exists, or rejects it if that is used up.
+    pub(crate) fn charged(self, share: &'static Share) -> Result<Self, ProposeError> {
+        if self.bytes <= EXEMPT_BYTES_MAX {
+            return Ok(self);
+        }
+        let charge = share.try_charge(self.bytes).ok_or(ProposeError::Busy)?;
+        Ok(Self { _charge: Some(charge), ..self })
     }
 
     fn reject(self, error: ProposeError) {

@@ -14,7 +14,7 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use openraft::errors::{ClientWriteError, RaftError};
 use serverv2_machine::limits::{ENTRY_BYTES_MAX, ENTRY_PROPOSALS_MAX};
 use serverv2_machine::{Entry, LogTime, WallTime, encoded_len};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::Raft;
@@ -34,6 +34,9 @@ const BUSY_ENTRIES: u32 = 4;
 const IN_FLIGHT_MAX: usize = 32;
 /// Maximum number of waiting batches, both in the channel and behind it. Senders of further ones wait.
 const WAITING_MAX: usize = 256;
+/// Maximum size of the waiting batches. A node has at most 1 MiB in flight, so only the batches that it repeats while
+/// the leader is stalled can reach this. A further one is dropped, and its node repeats it until its deadline.
+pub const WAITING_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Space reserved for an entry's format tag and length prefixes.
 const MERGE_OVERHEAD_BYTES: usize = 32;
 /// Maximum encoded size of a floor, which is three variable-length integers.
@@ -56,12 +59,14 @@ struct Submission {
     /// Encoded size with the largest possible timestamps.
     bytes: usize,
     done: oneshot::Sender<WriteOutcome>,
+    _space: OwnedSemaphorePermit,
 }
 
 /// Handle to the sequencer's task, which ends when all handles are dropped.
 #[derive(Clone)]
 pub(crate) struct Sequencer {
     queue: mpsc::Sender<Submission>,
+    free_bytes: Arc<Semaphore>,
     interval: watch::Sender<Duration>,
 }
 
@@ -78,7 +83,7 @@ impl Sequencer {
         let (queue, submissions) = mpsc::channel(WAITING_MAX);
         let interval = watch::Sender::default();
         tokio::spawn(run(submissions, interval.subscribe(), write));
-        Self { queue, interval }
+        Self { queue, free_bytes: Arc::new(Semaphore::new(WAITING_BYTES_MAX)), interval }
     }
 
     /// Sets the minimum time between entries, up to [`INTERVAL_MAX`].
@@ -93,8 +98,12 @@ impl Sequencer {
             (proposal.at, proposal.wall) = (LogTime(u64::MAX), WallTime(u64::MAX));
             bytes += encoded_len(proposal);
         }
+        let Ok(space) = self.free_bytes.clone().try_acquire_many_owned(bytes as u32) else {
+            // Not `Rejected`, because an earlier copy may be waiting.
+            return WriteOutcome::Unknown;
+        };
         let (done, outcome) = oneshot::channel();
-        if self.queue.send(Submission { batch, bytes, done }).await.is_err() {
+        if self.queue.send(Submission { batch, bytes, done, _space: space }).await.is_err() {
             return WriteOutcome::Rejected;
         }
         outcome.await.unwrap_or(WriteOutcome::Unknown)

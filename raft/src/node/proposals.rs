@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use serverv2_machine::limits::REPLIES_PER_NODE_MAX;
 use serverv2_machine::{Command, Machine, Records, Rejection, Request, RequestId, ScopedKey};
+use serverv2_platform::shares;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::Instant;
 
@@ -82,6 +83,7 @@ impl RaftNode {
             self.wait_for_snapshots().await;
         }
         let (pending, mut ticket) = PendingProposal::new(hold.clone(), command, key, deadline)?;
+        let pending = pending.charged(&shares::PROPOSALS)?;
         let mut answer = hold.subscribe();
         self.queue.try_send(pending).map_err(|error| match error {
             TrySendError::Full(_) => ProposeError::Busy,

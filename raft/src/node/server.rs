@@ -342,7 +342,9 @@ impl PeerServer {
         match self.sequencer.submit(batch).await {
             WriteOutcome::Committed(index) => PeerResponse::Forward(Some(index)),
             WriteOutcome::Rejected => PeerResponse::Forward(None),
-            WriteOutcome::Unknown => PeerResponse::Failed("leadership was lost".to_owned()),
+            WriteOutcome::Unknown => {
+                PeerResponse::Failed("leadership was lost, or too many batches wait".to_owned())
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The effect feed: applied entries in log order, for the task that delivers their effects.
 //!
-//! The queue is bounded. If the reader lags until it is full, its contents are replaced by one [`FeedItem::Reset`]. The
+//! The queue is bounded in entries and bytes. If it fills up, its contents are replaced by one [`FeedItem::Reset`]. The
 //! reader must then read the state ([`crate::Cluster::read`]), resume from the index of that read, and skip feed items
 //! up to that index. Installing a snapshot also resets the feed. A slow reader therefore uses bounded memory and never
 //! slows down the applier.
@@ -9,13 +9,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use serverv2_machine::AppliedEntry;
+use serverv2_machine::{Applied, AppliedEntry, Effect, Input, Member, PrivateRoom};
+use serverv2_platform::shares;
 use tokio::sync::Notify;
 
 /// Maximum number of queued entries. Exceeding it resets the feed.
 const FEED_ENTRIES_MAX: usize = 16_384;
-/// Maximum total number of outcomes and effects in the queued entries. Exceeding it resets the feed.
-const FEED_WEIGHT_MAX: usize = 262_144;
 
 /// An item of the effect feed.
 #[derive(Clone, Debug)]
@@ -32,7 +31,7 @@ pub enum FeedItem {
 #[derive(Default)]
 struct FeedQueue {
     items: VecDeque<FeedItem>,
-    weight: usize,
+    bytes: usize,
     /// Whether a reader is attached. Nothing is published before that, so entries replayed at startup are not delivered
     /// again.
     open: bool,
@@ -66,17 +65,19 @@ impl FeedSender {
         if !queue.open {
             return;
         }
-        let weight = weight(&entry);
+        let bytes = entry_bytes(&entry);
         #[cfg(feature = "failpoints")]
         let full = crate::failpoints::feed_is_full();
         #[cfg(not(feature = "failpoints"))]
         let full = false;
-        if full || queue.items.len() >= FEED_ENTRIES_MAX || queue.weight + weight > FEED_WEIGHT_MAX
+        if full
+            || queue.items.len() >= FEED_ENTRIES_MAX
+            || queue.bytes + bytes > shares::FEED.bytes()
         {
             crate::log_limited!(warn, ""; raft.index = entry.index, "the effect feed is full; resetting it");
             queue.reset(entry.index);
         } else {
-            queue.weight += weight;
+            queue.bytes += bytes;
             queue.items.push_back(FeedItem::Applied(entry));
         }
         drop(queue);
@@ -147,24 +148,60 @@ impl FeedQueue {
     fn pop(&mut self) -> Option<FeedItem> {
         let item = self.items.pop_front()?;
         if let FeedItem::Applied(entry) = &item {
-            self.weight -= weight(entry);
+            self.bytes -= entry_bytes(entry);
         }
         Some(item)
     }
 
     fn reset(&mut self, index: u64) {
         self.items.clear();
-        self.weight = 0;
+        self.bytes = 0;
         self.items.push_back(FeedItem::Reset { index });
     }
 }
 
-fn weight(entry: &AppliedEntry) -> usize {
-    entry.applied.iter().map(|applied| 1 + applied.effects.len()).sum()
+/// Returns the memory that an entry keeps in use, apart from ids and other short texts.
+fn entry_bytes(entry: &AppliedEntry) -> usize {
+    let bytes = |Applied { effects, .. }: &Applied| {
+        effects.capacity() * size_of::<Effect>() + effects.iter().map(payload_bytes).sum::<usize>()
+    };
+    size_of_val(&*entry.applied) + entry.applied.iter().map(bytes).sum::<usize>()
+}
+
+fn payload_bytes(effect: &Effect) -> usize {
+    match effect {
+        Effect::InputAppended { input, .. } => {
+            let choice = if let Input::Select(_, text) = &input.input { text.len() } else { 0 };
+            choice + input.result().map_or(0, <[u8]>::len)
+        }
+        Effect::RoomOpened { setup, .. } => setup.players.iter().map(|it| it.team.len()).sum(),
+        Effect::PrivateRoomChanged(changed)
+        | Effect::BattleEnded { private_room: Some(changed), .. } => {
+            private_room_bytes(&changed.private_room)
+        }
+        Effect::TicketRechecked { rejection: Some(text), .. } => text.len(),
+        _ => 0,
+    }
+}
+
+/// Each change copies the list of members. The versions of a room share their texts, of which a change brings at most
+/// one team and the locks.
+fn private_room_bytes(room: &PrivateRoom) -> usize {
+    let PrivateRoom { players, spectators, config, .. } = room;
+    let teams = players.iter().chain(spectators).filter_map(|it| it.team.as_deref());
+    let locks = config.pack_lock.iter().chain(&config.asset_lock);
+    size_of::<PrivateRoom>()
+        + (players.len() + spectators.len()) * size_of::<Member>()
+        + teams.map(str::len).max().unwrap_or(0)
+        + locks.map(|it| it.len()).sum::<usize>()
 }
 
 #[cfg(test)]
 mod tests {
+    use serverv2_machine::{
+        Done, Incarnation, LogTime, NodeId, NumberedInput, RequestId, Seat, WallTime,
+    };
+
     use super::*;
 
     fn entry(index: u64) -> AppliedEntry {
@@ -211,5 +248,28 @@ mod tests {
         let expected = [("reset", full), ("applied", full + 1), ("applied", full + 2)]
             .map(|(what, index)| format!("{what} {index}"));
         assert_eq!(read(&mut feed, 3).await, expected);
+    }
+
+    #[tokio::test]
+    async fn feed_is_reset_when_its_unread_effects_exceed_their_memory() {
+        let choice = Input::Select(Seat::ALL[0], "x".repeat(shares::FEED.bytes() / 16).into());
+        let applied: Arc<[Applied]> = Arc::new([Applied {
+            request: RequestId { node: NodeId(1), incarnation: Incarnation(1), sequence: 1 },
+            outcome: Ok(Done.into()),
+            effects: vec![Effect::InputAppended {
+                room: "room-________________".parse().unwrap(),
+                input: NumberedInput::new(1, LogTime(0), WallTime(0), choice),
+            }],
+        }]);
+        let sender = FeedSender::default();
+        let mut feed = sender.gate().open();
+        let publish =
+            |index| sender.publish(AppliedEntry { index, term: 1, applied: applied.clone() });
+        (1..=15).for_each(publish);
+        assert_eq!(read(&mut feed, 1).await, ["applied 1"]);
+        publish(16);
+        assert_eq!(read(&mut feed, 1).await, ["applied 2"], "what was read does not count");
+        (17..=19).for_each(publish);
+        assert_eq!(read(&mut feed, 2).await, ["reset 18", "applied 19"]);
     }
 }

@@ -183,6 +183,22 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "Requests of one node whose replies are remembered",
         "node_with_full_dedup_window_is_rejected",
     ),
+    (
+        "Size of one node's requests waiting for commit",
+        "only_large_proposals_are_busy_while_their_memory_is_used_up",
+    ),
+    (
+        "Requests of all nodes waiting on the leader",
+        "batch_is_dropped_at_once_while_too_many_bytes_wait",
+    ),
+    (
+        "Effects waiting for delivery on one node",
+        "feed_is_reset_when_its_unread_effects_exceed_their_memory",
+    ),
+    (
+        "Choices and inputs waiting for the battle workers of one node",
+        "removed_room_without_memory_for_its_inputs_is_only_closed",
+    ),
     ("Nesting depth of a Node server's broadcast", "broadcast_nested_too_deeply_is_rejected"),
     ("Concurrent HAProxy agent checks", "idle_connections_release_permits_after_timeout"),
     ("Data read from an agent check", "client_input_is_discarded_and_line_is_sent"),

@@ -6,6 +6,9 @@
 //! work item. They are dropped, which notifies the caller waiting for the reply. A worker that lets [`WORK_ITEMS_MAX`]
 //! work items accumulate is considered hung. Work for further rooms is then dropped and an error is logged.
 //!
+//! Inputs and setups are shared with the replicated state, so they cost no memory while their room exists. Those of
+//! removed rooms, and large choices, are limited to [`MAILBOXES`](serverv2_platform::shares::MAILBOXES).
+//!
 //! A work item is processed in the order of its fields, not in the order in which it was written. The difference is not
 //! observable: everything in it is newer than what the room's sockets have received, each socket receives messages from
 //! the input at which it joined, a query is answered after the messages that its reply reflects, and callbacks run

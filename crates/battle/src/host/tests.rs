@@ -28,6 +28,7 @@ use crate::replica::InputResult;
 
 mod aborts;
 mod inline;
+mod memory;
 mod offload;
 mod repeat_close;
 mod seats;

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use serverv2_machine::{
     BattleSetup, Digest, NodeId, NumberedInput, Outcome, PerSeat, RequestId, Seat, SocketId,
 };
+use serverv2_platform::shares::{Charge, Share};
+use serverv2_raft::log_limited;
 use tracing::field::Empty;
 use tracing::{Span, debug_span};
 
@@ -145,6 +147,8 @@ pub(super) struct RoomWork {
     pub(super) takes_step: bool,
     /// Whether the room has been removed from the state machine.
     pub(super) removed: bool,
+    /// The memory that only this item holds since then.
+    pub(super) charge: Option<Charge>,
 }
 
 impl RoomWork {
@@ -176,7 +180,7 @@ impl RoomWork {
             }
         }
         // A correspondence battle may be loaded again right after it was stored.
-        (self.setup, self.removed) = (Some(setup), false);
+        (self.setup, self.removed, self.charge) = (Some(setup), false, None);
         self.coordinator = Some(coordinator);
     }
 
@@ -240,6 +244,29 @@ impl RoomWork {
                 known.before = known.before.take().or(committed_end.before);
             }
             none => *none = Some(committed_end),
+        }
+    }
+
+    /// Marks the room as removed. If its unprocessed inputs do not fit in `share`, they are dropped, and the room is closed
+    /// as after a gap in the effect feed.
+    pub(super) fn remove(&mut self, share: &'static Share) {
+        (self.removed, self.charge) = (true, None);
+        let battle = self.committed_end.as_ref().and_then(|it| it.battle.as_deref());
+        if self.inputs.is_empty() && self.setup.is_none() && battle.is_none() {
+            return;
+        }
+        let encoded = bincode::serde::encode_into_std_write(
+            (&self.setup, &self.inputs),
+            &mut std::io::sink(),
+            bincode::config::standard(),
+        );
+        let lists = size_of_val(self.inputs.as_slice()) + size_of_val(self.causes.as_slice());
+        let bytes = encoded.unwrap_or_default() + lists + battle.map_or(0, EndedBattle::bytes);
+        self.charge = share.try_charge(bytes);
+        if self.charge.is_none() {
+            log_limited!(warn, ""; bytes, "a battle worker is lagging; skipping the last messages of a battle");
+            (self.setup, self.inputs, self.causes) = Default::default();
+            self.committed_end.iter_mut().for_each(|it| it.battle = None);
         }
     }
 

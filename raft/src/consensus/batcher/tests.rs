@@ -184,3 +184,17 @@ async fn committed_proposal_stays_open_until_its_caller_is_answered() {
     shared_state.publish_applied(applied);
     assert!(handle.rejected.await.is_err(), "the proposal is dropped");
 }
+
+#[tokio::test]
+async fn only_large_proposals_are_busy_while_their_memory_is_used_up() {
+    static SHARE: Share = Share::new(1);
+    let _others = SHARE.charge(SHARE.bytes() - 20_000);
+    let requests = requests();
+    let charged = |command| pending(&requests, command, later()).0.charged(&SHARE);
+    let first = charged(join(16_000)).unwrap();
+    assert_eq!(charged(join(16_000)).err(), Some(ProposeError::Busy));
+    let rest = SHARE.charge(20_000);
+    assert!(charged(join(100)).is_ok());
+    drop((first, rest));
+    assert!(charged(join(16_000)).is_ok());
+}

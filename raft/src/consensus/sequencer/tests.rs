@@ -48,6 +48,12 @@ fn tick(node: u64) -> Entry {
     batch(node, &Tick.into(), 1)
 }
 
+fn report(bytes: usize) -> Entry {
+    let rendered = Rendered::Messages(Blob(vec![7; bytes].into()));
+    let room = "room-________________".parse().unwrap();
+    batch(1, &StoreReport { room, rendered }.into(), 1)
+}
+
 const MS: Duration = Duration::from_millis(1);
 
 #[tokio::test(start_paused = true)]
@@ -89,11 +95,6 @@ async fn slow_commit_delays_the_next_entry_only_briefly() {
 #[tokio::test(start_paused = true)]
 async fn merged_entries_respect_the_entry_limits() {
     let (sequencer, written) = start(MS);
-    let report = |bytes| {
-        let rendered = Rendered::Messages(Blob(vec![7; bytes].into()));
-        let room = "room-________________".parse().unwrap();
-        batch(1, &StoreReport { room, rendered }.into(), 1)
-    };
     let half = || batch(2, &Tick.into(), ENTRY_PROPOSALS_MAX / 2);
     let batches = [report(REPORT_BYTES_MAX), report(10_000), half(), half(), tick(3)];
     join_all(batches.map(|batch| sequencer.submit(batch))).await;
@@ -116,4 +117,19 @@ async fn requested_interval_is_bounded_and_can_be_withdrawn() {
     let entries =
         Vec::from_iter(written.iter().map(|(at, it)| (*at - started, it.proposals.len())));
     assert_eq!(entries, [(INTERVAL_MAX, 2), (INTERVAL_MAX, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn batch_is_dropped_at_once_while_too_many_bytes_wait() {
+    let (sequencer, written) = start(MS);
+    sequencer.set_interval(INTERVAL_MAX);
+    let submit = || sequencer.submit(report(REPORT_BYTES_MAX));
+    // Each report fills an entry, but for a few KiB.
+    let fitting = WAITING_BYTES_MAX / ENTRY_BYTES_MAX;
+    let (outcomes, ()) = tokio::join!(join_all((0..fitting).map(|_| submit())), async {
+        sleep(MS).await;
+        assert_eq!((submit().await, written.lock().len()), (WriteOutcome::Unknown, 0));
+    });
+    assert!(outcomes.iter().all(|it| matches!(it, WriteOutcome::Committed(_))));
+    assert_eq!(submit().await, WriteOutcome::Committed(fitting as u64 + 1));
 }

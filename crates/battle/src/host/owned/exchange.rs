@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{Checkpoint, NodeId, RequestId, RoomId, Seat, with_fields_of};
+use serverv2_platform::shares;
 use serverv2_raft::{Cluster, RELAY_BYTES_MAX};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
@@ -157,11 +158,12 @@ impl Exchange {
         self.cluster.relay(to, encode(&self.cluster, &(room, message)));
     }
 
-    /// A choice for this node goes straight to its worker.
+    /// A choice for this node goes straight to its worker. Without memory for it, it is dropped, and will be sent again.
     pub(super) fn send_choice(&self, to: NodeId, room: RoomId, choice: ForwardedChoice) {
-        match to == self.cluster.node() {
-            true => _ = self.mailboxes.of(room).write(room, |work| work.add_choice(choice)),
-            false => self.send(to, room, &Message::Choice(choice)),
+        if to != self.cluster.node() {
+            self.send(to, room, &Message::Choice(choice));
+        } else if let Some(choice) = choice.charged(&shares::MAILBOXES) {
+            self.mailboxes.of(room).write(room, |work| work.add_choice(choice));
         }
     }
 

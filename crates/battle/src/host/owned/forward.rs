@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use serverv2_machine::limits::SELECTION_BYTES_MAX;
 use serverv2_machine::{
     Added, AddedReading, AwaitOwner, LogTime, Machine, Rejection, Reply, RequestId, RoomId,
     ScopedKey, Seat, SessionKey,
 };
+use serverv2_platform::shares::{Charge, Share};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
@@ -45,6 +47,8 @@ pub struct ForwardedChoice {
     /// The time at which it reached this node.
     #[serde(skip, default = "Instant::now")]
     pub(super) arrived: Instant,
+    #[serde(skip)]
+    pub(super) _charge: Option<Arc<Charge>>,
 }
 
 /// What has become of a choice.
@@ -84,7 +88,18 @@ impl ForwardedChoice {
             received: LogTime(cluster.log_time().0.saturating_sub(lag_ms)),
             reading: Added(reading),
             arrived: Instant::now(),
+            _charge: None,
         }
+    }
+
+    /// Counts a choice above the usual limit towards a share of memory, until its step is done. Returns `None` if that is
+    /// used up.
+    pub(in crate::host) fn charged(self, share: &'static Share) -> Option<Self> {
+        if self.text.len() <= SELECTION_BYTES_MAX {
+            return Some(self);
+        }
+        let charge = share.try_charge(self.text.len())?;
+        Some(Self { _charge: Some(Arc::new(charge)), ..self })
     }
 
     /// Returns the verdict that follows from the replicated state.
