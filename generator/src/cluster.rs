@@ -211,7 +211,7 @@ impl Draw<'_> {
                     GuestAccess { secrets, is_unproven: self.one_in(2) },
                 )
             }
-            4 => Protection::Unbound(self.player(), now),
+            4 => Protection::Binding(self.player(), Binding { at: now, is_undone: self.one_in(2) }),
             _ => Protection::LoginsEnded(self.player(), now),
         };
         Some(AdoptArchived {

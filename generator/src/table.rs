@@ -114,7 +114,8 @@ table! { |d|
         })?;
         3 ChangeAccess { player: d.player(), change: d.of([
             AccessChange::AddSecret([d.below(6) as u8; 32]), AccessChange::KeepOnly([d.below(6) as u8; 32], TokenId(d.player().0)),
-            AccessChange::MarkUnproven, AccessChange::RevokeUnproven, AccessChange::Unbind(WallTime(d.below(6) as u64)),
+            AccessChange::MarkUnproven, AccessChange::RevokeUnproven,
+            AccessChange::Binding(Binding { at: WallTime(d.below(6) as u64), is_undone: d.one_in(2) }),
         ]) };
         1 SetOpenGuests { may_exist: d.one_in(2) };
         1 ProtectGuest { player: d.player() };
@@ -203,7 +204,7 @@ table! { |d|
         1 SetGuestExpiry { period_ms: d.or_wrong(d.of([0, 10, 10, 700]), u64::MAX) };
         1 RecordVisit { player: d.player() };
         2 ExpireGuests {
-            step: d.of([ExpiryStep::Begin, ExpiryStep::Begin, ExpiryStep::Finish, ExpiryStep::Cancel]),
+            step: d.of([ExpiryStep::Begin, ExpiryStep::Begin, ExpiryStep::Finish, ExpiryStep::Cancel, ExpiryStep::Retire]),
             players: vec![d.player(), d.player(), d.guest().player]
         };
     }

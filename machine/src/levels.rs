@@ -61,6 +61,7 @@
 //! | 14 | 0.6.0 | [`BeginEpoch`](crate::BeginEpoch) and the other commands that keep results and protections across a restore ([`EPOCH_LEVEL`]) |
 //! | 14 | 0.6.0 | [`CommitStep`](crate::CommitStep) and the other commands of the one node that runs a scripted battle ([`OWNER_LEVEL`]) |
 //! | 15 | 0.7.0 | [`ChangeAccess`](crate::ChangeAccess), [`SetOpenGuests`](crate::SetOpenGuests): a guest without a token has a secret id ([`DEFAULTS_LEVEL`]) |
+//! | 15 | 0.7.0 | [`Binding`](crate::Binding), [`ExpiryStep::Retire`](crate::ExpiryStep::Retire): an external database cannot bring back an email address or a guest ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | [`Serving`](crate::Serving), [`HoldAbsentSeats`](crate::HoldAbsentSeats), [`AwaitOwner`](crate::AwaitOwner): readings and excuses replace the pauses and credits of clocks ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | after [`BeginEpoch`](crate::BeginEpoch), no deadline decides a battle against a player who has not returned ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | [`ChangePrivateRoom`](crate::ChangePrivateRoom): a removal can be undone, and a room goes on without its absent host ([`DEFAULTS_LEVEL`]) |

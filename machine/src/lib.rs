@@ -173,8 +173,8 @@ pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
 pub use guests::visits::VisitsView;
 pub use guests::{
-    GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_about_guests, is_open_guest,
-    is_protected, unbound_until,
+    Binding, GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_about_guests,
+    is_open_guest, is_protected,
 };
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,

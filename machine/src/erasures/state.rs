@@ -124,7 +124,7 @@ impl Machine {
 /// Rejects a command that would store data about a player who is erased, or whose expiry has begun.
 pub(crate) fn check_not_erased(ctx: &ApplyContext<'_>, player: PlayerId) -> Result<(), Rejection> {
     if ErasuresView::new(ctx.records).contains(player)
-        || VisitsView::new(ctx.records).is_expiring(player)
+        || VisitsView::new(ctx.records).has_expired(player)
     {
         return Err(Rejection::PlayerUnknown);
     }

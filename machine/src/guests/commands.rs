@@ -5,17 +5,16 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::GuestAccess;
+use super::{Binding, GuestAccess};
 use crate::accounts::external::check_size;
 use crate::applied::{Done, Issued};
-use crate::clock::WallTime;
 use crate::commands::CommandHandler;
 use crate::effect::Effect;
 use crate::guests;
 use crate::ids::{PlayerId, TokenId};
 use crate::levels::{DEFAULTS_LEVEL, PROTECTION_LEVEL};
 use crate::limits::SECRET_IDS_MAX;
-use crate::records::{Player, Single, number, single_key};
+use crate::records::{Player, Single, single_key};
 use crate::rejection::Rejection;
 use crate::restores::protections::Protection;
 use crate::state::{ApplyContext, Machine};
@@ -90,7 +89,7 @@ impl fmt::Display for ClaimGuest {
     }
 }
 
-/// Changes a player's [`GuestAccess`], or ends their access by an email address. Idempotent.
+/// Changes a player's [`GuestAccess`], or their [`Binding`]. Idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeAccess {
     /// The player.
@@ -111,8 +110,8 @@ pub enum AccessChange {
     /// Ends all secret ids but the one with this hash, and all logins but this token's. Rejected if the player does not
     /// have that secret id.
     KeepOnly([u8; 32], TokenId),
-    /// Undoes the bindings of email addresses up to this time, in case the external database loses their unbinding.
-    Unbind(WallTime),
+    /// Records that an email address was bound or unbound, in case the external database loses that.
+    Binding(Binding),
 }
 
 impl CommandHandler for ChangeAccess {
@@ -156,17 +155,15 @@ impl CommandHandler for ChangeAccess {
                 }
                 ctx.emit(Effect::PlayerVerified { player });
             }
-            AccessChange::Unbind(_) if !machine.uses_external_database() => {
+            AccessChange::Binding(_) if !machine.uses_external_database() => {
                 return Err(Rejection::InputInvalid);
             }
-            AccessChange::Unbind(until)
-                if guests::unbound_until(ctx.records, player) < Some(until) =>
-            {
-                ctx.records.set(guests::unbound_key(player), Some(number(until.0)));
-                machine.archive(ctx, &Protection::Unbound(player, until));
+            AccessChange::Binding(binding) if Binding::of(ctx.records, player) < Some(binding) => {
+                binding.store(ctx.records, player);
+                machine.archive(ctx, &Protection::Binding(player, binding));
             }
             AccessChange::AddSecret(_)
-            | AccessChange::Unbind(_)
+            | AccessChange::Binding(_)
             | AccessChange::MarkUnproven
             | AccessChange::RevokeUnproven => {}
         }
@@ -181,7 +178,8 @@ impl fmt::Display for ChangeAccess {
             AccessChange::MarkUnproven => "mark-unproven",
             AccessChange::RevokeUnproven => "revoke-unproven",
             AccessChange::KeepOnly(..) => "keep-only",
-            AccessChange::Unbind(_) => "unbind",
+            AccessChange::Binding(Binding { is_undone: true, .. }) => "unbind",
+            AccessChange::Binding(_) => "bind",
         };
         write!(f, "change-access {} {change}", self.player)
     }

@@ -16,9 +16,9 @@ use crate::commands::CommandHandler;
 use crate::correspondence::{CorrespondenceView, CorrespondenceWriter};
 use crate::effect::Effect;
 use crate::erasures::ErasuresView;
-use crate::guests;
+use crate::guests::{self, Binding};
 use crate::ids::PlayerId;
-use crate::levels::EXPIRY_LEVEL;
+use crate::levels::{DEFAULTS_LEVEL, EXPIRY_LEVEL};
 use crate::limits::{EXPIRY_WORK_MAX, RATING_HISTORY_MAX};
 use crate::ratings::{RatingsView, RatingsWriter};
 use crate::records::Records;
@@ -104,12 +104,19 @@ pub enum ExpiryStep {
     Finish,
     /// Unlocks a guest whose row was not deleted from the database. This counts as a visit.
     Cancel,
+    /// Like `Finish`, but the guest stays locked out, in case the database loses the deletion. A row that is back expires
+    /// again. Requires feature level 15.
+    Retire,
 }
 
 impl CommandHandler for ExpireGuests {
     const POSITION: u32 = 60;
     const KIND: u8 = 73;
     const LEVEL: u32 = EXPIRY_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        if self.step == ExpiryStep::Retire { DEFAULTS_LEVEL } else { Self::LEVEL }
+    }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
         let (mut affected, mut work) = (0, 0_u32);
@@ -120,7 +127,7 @@ impl CommandHandler for ExpireGuests {
             work += 1;
             let applies = match self.step {
                 ExpiryStep::Begin => machine.can_expire(ctx.records, player, ctx.now, ctx.wall),
-                ExpiryStep::Finish | ExpiryStep::Cancel => {
+                ExpiryStep::Finish | ExpiryStep::Cancel | ExpiryStep::Retire => {
                     VisitsView::new(ctx.records).is_expiring(player)
                 }
             };
@@ -135,6 +142,7 @@ impl CommandHandler for ExpireGuests {
                 ExpiryStep::Begin | ExpiryStep::Finish => {
                     work = work.saturating_add(delete(machine, ctx, player));
                 }
+                ExpiryStep::Retire => work = work.saturating_add(retire(machine, ctx, player)),
                 ExpiryStep::Cancel => {
                     visits::set_expiring(ctx.records, player, false);
                     visits::record(ctx.records, player, ctx.now);
@@ -151,6 +159,7 @@ impl fmt::Display for ExpireGuests {
             ExpiryStep::Begin => "begin",
             ExpiryStep::Finish => "finish",
             ExpiryStep::Cancel => "cancel",
+            ExpiryStep::Retire => "retire",
         };
         write!(f, "expire-guests {step} players={}", self.players.len())
     }
@@ -185,6 +194,21 @@ impl Machine {
             && BansView::new(records).get(BanTarget::Player(player), wall).is_none()
             && !ErasuresView::new(records).contains(player)
     }
+}
+
+/// Like [`delete`], but keeps what would make a row that comes back harmless.
+fn retire(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -> u32 {
+    let binding = Binding::of(ctx.records, player);
+    let work = delete(machine, ctx, player);
+    // A bot creates its account again, and an erasure leaves no id behind.
+    if !player.is_bot() && !ErasuresView::new(ctx.records).contains(player) {
+        visits::retire(ctx.records, player, ctx.now);
+        // The row would not expire again with an address that was unbound.
+        if let Some(binding) = binding {
+            binding.store(ctx.records, player);
+        }
+    }
+    work
 }
 
 /// Deletes a guest's data. Returns the number of rated battles, results and blocks in it.

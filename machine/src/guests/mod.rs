@@ -11,13 +11,14 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use self::visits::VisitsView;
 use crate::clock::WallTime;
 use crate::codec;
 use crate::erasures::ErasuresView;
 use crate::ids::{InvalidId, NanoId, PlayerId};
 use crate::records::{self, KeyKind, Records, Single, single_key};
 
-/// Format version of a stored [`GuestAccess`].
+/// Format version of a stored [`GuestAccess`] or [`Binding`].
 const FORMAT: u8 = 1;
 
 /// The id that a client without tokens keeps in place of its player's public id. Only its hash is stored.
@@ -99,6 +100,36 @@ impl GuestAccess {
     }
 }
 
+/// A player's latest binding of an email address in an external database, which may lose it or its end. A later state
+/// compares as greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Binding {
+    /// When the address was bound, by the database's clock.
+    pub at: WallTime,
+    /// Whether it has been unbound since.
+    pub is_undone: bool,
+}
+
+impl Binding {
+    /// Returns that of a player.
+    pub fn of(records: &dyn Records, player: PlayerId) -> Option<Self> {
+        records.get(&binding_key(player)).map(|value| Self::decode(records, &value))
+    }
+
+    /// Returns the earliest time at which an address that still counts can have been bound.
+    pub fn valid_from(self) -> WallTime {
+        WallTime(self.at.0.saturating_add(self.is_undone.into()))
+    }
+
+    pub(crate) fn decode(records: &dyn Records, value: &[u8]) -> Self {
+        codec::decode_record(FORMAT, value).unwrap_or_else(|error| records.unreadable(&error))
+    }
+
+    pub(crate) fn store(self, records: &mut dyn Records, player: PlayerId) {
+        records.set(binding_key(player), Some(codec::encode(FORMAT, &self).into()));
+    }
+}
+
 fn key(player: PlayerId) -> Vec<u8> {
     KeyKind::PROTECTED_GUEST.key(&[player.as_str().as_bytes()])
 }
@@ -107,8 +138,8 @@ fn access_key(player: PlayerId) -> Vec<u8> {
     KeyKind::GUEST_ACCESS.key(&[player.as_str().as_bytes()])
 }
 
-fn unbound_key(player: PlayerId) -> Vec<u8> {
-    KeyKind::UNBOUND.key(&[player.as_str().as_bytes()])
+fn binding_key(player: PlayerId) -> Vec<u8> {
+    KeyKind::BINDING.key(&[player.as_str().as_bytes()])
 }
 
 fn secret_key(hash: &[u8; 32]) -> Vec<u8> {
@@ -130,17 +161,13 @@ pub fn has_secret_id(records: &dyn Records, player: PlayerId) -> bool {
     !GuestAccess::of(records, player).secrets.is_empty()
 }
 
-/// Returns the time, by an external database's clock, up to which this player's bindings of email addresses are undone.
-pub fn unbound_until(records: &dyn Records, player: PlayerId) -> Option<WallTime> {
-    records.get(&unbound_key(player)).map(|value| WallTime(records::read_number(&value)))
-}
-
 /// Returns whether an account without an email address is an open guest's, who has nothing but their public id.
 pub fn is_open_guest(records: &dyn Records, player: PlayerId) -> bool {
     !(player.is_bot()
         || player.is_erased()
         || is_protected(records, player)
         || has_secret_id(records, player)
+        || VisitsView::new(records).is_retired(player)
         || ErasuresView::new(records).contains(player))
 }
 
@@ -155,6 +182,7 @@ pub fn is_about_guests(key: &[u8]) -> bool {
         KeyKind::PLAYER,
         KeyKind::PROTECTED_GUEST,
         KeyKind::GUEST_ACCESS,
+        KeyKind::RETIRED_GUEST,
         KeyKind::ERASED,
         KeyKind::SINGLE,
     ]
@@ -169,6 +197,6 @@ pub(crate) fn protect(records: &mut dyn Records, player: PlayerId) {
 /// Removes all of this about a player whose account is deleted.
 pub(crate) fn forget(records: &mut dyn Records, player: PlayerId) {
     records.set(key(player), None);
-    records.set(unbound_key(player), None);
+    records.set(binding_key(player), None);
     GuestAccess::default().store(records, player);
 }

@@ -1,18 +1,24 @@
 //! Stored data for guest expiry: its period, each player's last *visit* (any activity, such as connecting), and the
-//! guests whose expiry is unfinished. All of it is stored in the cluster's records even if accounts are external.
+//! guests whose expiry is unfinished or recent. All of it is stored in the cluster's records even if accounts are external.
 //!
 //! Visits are recorded only while expiry is enabled, and a player without a later one counts as having visited when it
 //! was enabled. Times are log times, so neither an outage nor a jump of the wall clock makes a guest inactive.
 
 use crate::clock::LogTime;
 use crate::erasures::player_in;
+use crate::guests;
 use crate::ids::PlayerId;
-use crate::records::{Counter, KeyKind, Order, Records, counter_key, number, read_number};
+use crate::limits::RESULT_MS;
+use crate::records::{
+    Counter, KeyKind, Order, PLAYER_KEY, Records, counter_key, number, read_number,
+};
 use crate::reports::ReportReader as _;
 
 /// Maximum number of times that a player's visit is written per period. Guests expire one such interval late, which
 /// covers the visits that were not written.
 const WRITES_PER_PERIOD: u64 = 32;
+/// Number of outdated records of retired guests that each new one removes.
+const RETIRED_SWEPT: usize = 4;
 
 fn visit_key(player: PlayerId) -> Vec<u8> {
     KeyKind::LAST_VISIT.key(&[player.as_str().as_bytes()])
@@ -20,6 +26,14 @@ fn visit_key(player: PlayerId) -> Vec<u8> {
 
 fn expiring_key(player: PlayerId) -> Vec<u8> {
     KeyKind::EXPIRING_GUEST.key(&[player.as_str().as_bytes()])
+}
+
+fn retired_key(player: PlayerId) -> Vec<u8> {
+    KeyKind::RETIRED_GUEST.key(&[player.as_str().as_bytes()])
+}
+
+fn order_key(at: u64, player: PlayerId) -> Vec<u8> {
+    KeyKind::RETIRED_ORDER.key(&[&at.to_be_bytes(), player.as_str().as_bytes()])
 }
 
 /// A read-only view of the visits in the records.
@@ -49,8 +63,18 @@ impl<'a> VisitsView<'a> {
         self.period_ms().is_some_and(is_old)
     }
 
+    /// Returns whether this guest has expired, so that a row in the external database does not count.
+    pub fn has_expired(self, player: PlayerId) -> bool {
+        self.is_expiring(player) || self.is_retired(player)
+    }
+
+    /// Returns whether this guest's row was deleted so recently that the external database may lose the deletion.
+    pub(crate) fn is_retired(self, player: PlayerId) -> bool {
+        self.0.get(&retired_key(player)).is_some()
+    }
+
     /// Returns whether this guest has expired, but may still have a row in the external database.
-    pub fn is_expiring(self, player: PlayerId) -> bool {
+    pub(crate) fn is_expiring(self, player: PlayerId) -> bool {
         self.0.get(&expiring_key(player)).is_some()
     }
 
@@ -99,8 +123,31 @@ pub(crate) fn set_expiring(records: &mut dyn Records, player: PlayerId, is_expir
     records.set(expiring_key(player), is_expiring.then(|| [1][..].into()));
 }
 
+/// Keeps a deleted guest locked out for at least as long as a result is kept.
+pub(crate) fn retire(records: &mut dyn Records, player: PlayerId, now: LogTime) {
+    let (from, _) = KeyKind::RETIRED_ORDER.span(&[]);
+    let (to, _) = KeyKind::RETIRED_ORDER.span(&[&now.0.saturating_sub(RESULT_MS).to_be_bytes()]);
+    let id = |key: &[u8]| std::str::from_utf8(&key[key.len() - PLAYER_KEY..]).ok()?.parse().ok();
+    let outdated = records.range(&from, &to, Order::Ascending).take(RETIRED_SWEPT);
+    let outdated: Vec<PlayerId> = outdated.filter_map(|(key, _)| id(&key)).collect();
+    for old in outdated {
+        forget_retired(records, old);
+        guests::forget(records, old);
+    }
+    records.set(retired_key(player), Some(number(now.0)));
+    records.set(order_key(now.0, player), Some([1][..].into()));
+}
+
+fn forget_retired(records: &mut dyn Records, player: PlayerId) {
+    if let Some(at) = records.get(&retired_key(player)) {
+        records.set(order_key(read_number(&at), player), None);
+        records.set(retired_key(player), None);
+    }
+}
+
 /// Removes everything that this module stores about a player.
 pub(crate) fn forget(records: &mut dyn Records, player: PlayerId) {
     records.set(visit_key(player), None);
     set_expiring(records, player, false);
+    forget_retired(records, player);
 }

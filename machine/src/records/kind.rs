@@ -16,8 +16,12 @@ impl KeyKind {
     pub(crate) const GUEST_ACCESS: Self = Self::new(b'*', PLAYER_KEY);
     /// The player who has a secret id, by the id's hash.
     pub(crate) const SECRET_ID: Self = Self::new(b'+', 32);
-    /// The time at which the last email address that a player has unbound was bound, by player id.
-    pub(crate) const UNBOUND: Self = Self::new(b',', PLAYER_KEY);
+    /// [`Binding`](crate::Binding), by player id.
+    pub(crate) const BINDING: Self = Self::new(b',', PLAYER_KEY);
+    /// The log time at which a guest's row was deleted from the external database, by player id.
+    pub(crate) const RETIRED_GUEST: Self = Self::new(b'-', PLAYER_KEY);
+    /// Those guests, by that time and id.
+    pub(crate) const RETIRED_ORDER: Self = Self::new(b'.', NUMBER_KEY + PLAYER_KEY);
     /// Accounts, by id.
     pub(crate) const PLAYER: Self = Self::new(b'p', PLAYER_KEY);
     /// The owner of an email address. Keyed by the address's hash, because keys have a fixed length.
@@ -157,7 +161,7 @@ impl KeyKind {
     pub(crate) const SINGLE: Self = Self::new(b'z', 1);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 72] = [
+    pub(crate) const ALL: [Self; 74] = [
         Self::RESULT,
         Self::RESULT_ID,
         Self::PLAYER_RESULT,
@@ -165,7 +169,9 @@ impl KeyKind {
         Self::PROTECTION,
         Self::GUEST_ACCESS,
         Self::SECRET_ID,
-        Self::UNBOUND,
+        Self::BINDING,
+        Self::RETIRED_GUEST,
+        Self::RETIRED_ORDER,
         Self::ASSET,
         Self::ASSET_CHUNK,
         Self::ASSET_LIST,

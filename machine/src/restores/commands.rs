@@ -129,7 +129,7 @@ impl CommandHandler for AdoptArchived {
     const IS_LARGE: bool = true;
 
     fn required_level(&self) -> u32 {
-        let is_access = |it: &_| matches!(it, Protection::Access(..) | Protection::Unbound(..));
+        let is_access = |it: &_| matches!(it, Protection::Access(..) | Protection::Binding(..));
         let has_access = self.protections.iter().any(is_access);
         let level = if has_access { DEFAULTS_LEVEL } else { Self::LEVEL };
         level.max(codec::layout_of(&self.results))
@@ -254,8 +254,8 @@ fn adopt_protection(
             check_not_erased(ctx, player)?;
             machine.set_access(ctx, player, access.clone())?;
         }
-        Protection::Unbound(player, until) => {
-            ChangeAccess { player, change: AccessChange::Unbind(until) }.apply(machine, ctx)?;
+        Protection::Binding(player, binding) => {
+            ChangeAccess { player, change: AccessChange::Binding(binding) }.apply(machine, ctx)?;
         }
     }
     Ok(())

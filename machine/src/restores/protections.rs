@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::bans::{Ban, BanTarget, BansView};
 use crate::clock::{LogTime, WallTime};
 use crate::codec::{self, CodecError};
-use crate::guests::{self, GuestAccess};
+use crate::guests::{self, Binding, GuestAccess};
 use crate::ids::{PlayerId, TokenId};
 use crate::levels::EPOCH_LEVEL;
 use crate::limits::{PROTECTIONS_WAITING_MAX, SECRET_IDS_MAX};
@@ -37,8 +37,8 @@ pub enum Protection {
     LoginsEnded(PlayerId, WallTime),
     /// This player's secret ids. Requires feature level 15.
     Access(PlayerId, GuestAccess),
-    /// The email addresses that this player bound up to this time are unbound. Requires feature level 15.
-    Unbound(PlayerId, WallTime),
+    /// This player's latest binding of an email address. Requires feature level 15.
+    Binding(PlayerId, Binding),
 }
 
 impl Protection {
@@ -51,7 +51,7 @@ impl Protection {
             Self::Logout(token, _) => format!("logout {}", token.family()),
             Self::LoginsEnded(player, _) => format!("logins {player}"),
             Self::Access(player, _) => format!("access {player}"),
-            Self::Unbound(player, _) => format!("unbound {player}"),
+            Self::Binding(player, _) => format!("binding {player}"),
         }
     }
 
@@ -62,7 +62,7 @@ impl Protection {
             Self::Guest(player)
             | Self::LoginsEnded(player, _)
             | Self::Access(player, _)
-            | Self::Unbound(player, _) => vec![player],
+            | Self::Binding(player, _) => vec![player],
             Self::Ban(..) | Self::Logout(..) => Vec::new(),
         }
     }
@@ -225,9 +225,9 @@ impl Machine {
                 player(key).map(|it| Protection::Access(it, GuestAccess::of(records, it)))
             })
         };
-        let unbound = |after: &[_]| {
-            by_players(KeyKind::UNBOUND, after, |_, key, value| {
-                Some(Protection::Unbound(player(key)?, WallTime(read_number(value))))
+        let bindings = |after: &[_]| {
+            by_players(KeyKind::BINDING, after, |records, key, value| {
+                Some(Protection::Binding(player(key)?, Binding::decode(records, value)))
             })
         };
         let first_pages: [&dyn Fn() -> Vec<Protection>; 7] = [
@@ -237,7 +237,7 @@ impl Machine {
             &|| blocks(&[]),
             &|| guests(&[]),
             &|| access(&[]),
-            &|| unbound(&[]),
+            &|| bindings(&[]),
         ];
         let (page, next_kind) = match after {
             None => (Vec::new(), 0),
@@ -247,7 +247,7 @@ impl Machine {
             Some(&Protection::Block(by, target, _)) => (blocks(&[by, target]), 4),
             Some(&Protection::Guest(player)) => (guests(&[player]), 5),
             Some(&Protection::Access(player, _)) => (access(&[player]), 6),
-            Some(&Protection::Unbound(player, _)) => (unbound(&[player]), 7),
+            Some(&Protection::Binding(player, _)) => (bindings(&[player]), 7),
         };
         let later = first_pages[next_kind..].iter().map(|first_page| first_page());
         [page].into_iter().chain(later).find(|it| !it.is_empty()).unwrap_or_default()
@@ -272,7 +272,7 @@ impl Machine {
             Protection::Logout(token, until) => until <= now || self.is_revoked(records, token),
             Protection::LoginsEnded(player, at) => Self::logins_ended(records, player) >= Some(at),
             Protection::Access(player, ref access) => GuestAccess::of(records, player) == *access,
-            Protection::Unbound(player, at) => guests::unbound_until(records, player) >= Some(at),
+            Protection::Binding(player, binding) => Binding::of(records, player) >= Some(binding),
         }
     }
 }

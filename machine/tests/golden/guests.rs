@@ -1,8 +1,8 @@
 //! Fixtures for secret ids, from feature level 15 on.
 
 use serverv2_machine::{
-    AccessChange, AdoptArchived, ChangeAccess, Command, Entry, GuestAccess, Machine, MemoryRecords,
-    NodeUp, Protection, RaiseLevel, SetOpenGuests, WallTime,
+    AccessChange, AdoptArchived, Binding, ChangeAccess, Command, Entry, ExpireGuests, ExpiryStep,
+    GuestAccess, Machine, MemoryRecords, NodeUp, Protection, RaiseLevel, SetOpenGuests, WallTime,
 };
 
 use crate::{proposal, scripted_state_with, session};
@@ -31,12 +31,14 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })
     };
     let player = session("ann", "1").player;
-    let protections = vec![Protection::Unbound(player, WallTime(7))];
-    let unbindings = [
-        ("unbind", ChangeAccess { player, change: AccessChange::Unbind(WallTime(7)) }.into()),
+    let binding = Binding { at: WallTime(7), is_undone: true };
+    let protections = vec![Protection::Binding(player, binding)];
+    let external = [
+        ("unbind", ChangeAccess { player, change: AccessChange::Binding(binding) }.into()),
         ("adopt-unbound", AdoptArchived { results: Vec::new(), protections }.into()),
+        ("expiry-retire", ExpireGuests { step: ExpiryStep::Retire, players: vec![player] }.into()),
     ];
-    (1500..).zip(commands().into_iter().chain(unbindings)).map(to_named_entry).collect()
+    (1500..).zip(commands().into_iter().chain(external)).map(to_named_entry).collect()
 }
 
 /// Returns a state with a secret id and an unproven binding.

@@ -228,7 +228,7 @@ async fn unbound_addresses_stay_unbound() {
     let unbind = Http::post(&server, "/api/v1/email/unbind").json(&json!({"playerId": secret}));
     let unbound = unbind.header("authorization", &format!("Bearer {token}")).send().await;
     assert_eq!(unbound.status, 200, "{unbound:?}");
-    let copies = "select count(*) from serverv2.requests where key like 'unbound %'";
+    let copies = "select count(*) from serverv2.requests where key like 'binding %'";
     eventually("the copies", async || database.sql(copies), |count| count == "2").await;
 
     // The addresses do not count even before the leader has removed them.
@@ -247,7 +247,7 @@ async fn unbound_addresses_stay_unbound() {
 
     // A later binding outlasts the next repair.
     bind(&server, &database, next, &secret).await;
-    database.sql("delete from serverv2.requests where key = 'complete' or key like 'unbound %'");
+    database.sql("delete from serverv2.requests where key = 'complete' or key like 'binding %'");
     eventually("the copies", async || database.sql(copies), |count| count == "2").await;
     assert_eq!(recover(&server, next).await, 200);
 
@@ -260,4 +260,99 @@ async fn unbound_addresses_stay_unbound() {
     let options = database.configure(Server::with("GUEST_AUTH", "secret"));
     let server = database.take_over(options).start().await;
     ClientBuilder::player(&server, &open).open().await;
+}
+
+#[tokio::test]
+async fn replaced_addresses_stay_replaced_and_lost_ones_open_no_account() {
+    let mut old = Postgres::start().await;
+    let database = old.database();
+    let proxy = FaultProxy::to(old.port()).await;
+    let options = Server::with("GUEST_AUTH", "open");
+    let mut server = database.through(proxy.port).configure(options).start().await;
+    let (ann, bob) = (guest(&server).await, guest(&server).await);
+    let [replaced, next] = ["old@game.example", "new@game.example"];
+    let anns = bind(&server, &database, replaced, &ann).await;
+    // The old primary's clock is ahead of the new one's.
+    database.sql("update players set email_bound_at = email_bound_at + interval '1 day'");
+
+    server.kill9();
+    old.stop();
+    let new = old.copy().await;
+    old.start_again().await;
+    server.restart().await;
+    let bobs = bind(&server, &database, "bob@game.example", &bob).await;
+    let bearer = format!("Bearer {anns}");
+    let send = Http::post(&server, SEND).header("authorization", &bearer);
+    let sent = send.json(&json!({"email": next, "playerId": ann, "purpose": "bind"})).send().await;
+    assert_eq!(sent.status, 200, "{sent:?}");
+    let mail = async || server.log().find(|line| line.contains(next));
+    let mail = eventually("the email", mail, Option::is_some).await.expect("the line was found");
+    let replace = Http::post(&server, BIND).header("authorization", &bearer);
+    let bound = replace.json(&with_code(next, &code_in(&mail), &ann)).send().await;
+    assert_eq!(bound.status, 200, "{bound:?}");
+    assert_eq!(recover(&server, next).await, 200);
+
+    // The old address does not count even before the leader has removed it.
+    server.kill9();
+    let database = database.through(new.port());
+    database
+        .sql("alter table players add constraint no_repair check (email is not null) not valid");
+    proxy.redirect_to(new.port());
+    server.restart().await;
+    assert_eq!(recover(&server, replaced).await, 404);
+    for (player, token) in [(&ann, &anns), (&bob, &bobs)] {
+        let by_id = ClientBuilder::player(&server, player).try_open().await;
+        assert!(by_id.is_err_and(|refusal| refusal.contains("TOKEN_REQUIRED")));
+        ClientBuilder::player(&server, player).token(token).open().await;
+    }
+    database.sql("alter table players drop constraint no_repair");
+    let addresses = async || database.sql("select count(email) from players");
+    eventually("the repair", addresses, |count| count == "0").await;
+}
+
+#[tokio::test]
+async fn expired_guests_stay_locked_out_and_are_deleted_again() {
+    let mut old = Postgres::start().await;
+    let database = old.database();
+    let proxy = FaultProxy::to(old.port()).await;
+    let options = Server::with("GUEST_AUTH", "open");
+    let mut server = database.through(proxy.port).configure(options).start().await;
+    let (claimed, unbound) = (guest(&server).await, guest(&server).await);
+    let claim = post(&server, "/api/v1/auth/claim-guest", &json!({"playerId": claimed})).await;
+    assert_eq!(claim.status, 200, "{claim:?}");
+    let token = bind(&server, &database, "ann@game.example", &unbound).await;
+
+    server.kill9();
+    old.stop();
+    let new = old.copy().await;
+    old.start_again().await;
+    server.set_env("GUEST_EXPIRES_IN", "1s");
+    server.restart().await;
+    let unbind = Http::post(&server, "/api/v1/email/unbind").json(&json!({"playerId": unbound}));
+    let response = unbind.header("authorization", &format!("Bearer {token}")).send().await;
+    assert_eq!(response.status, 200, "{response:?}");
+    let rows = "select count(*) from players";
+    let copies = "select count(*) from serverv2.requests where scope = 'protection' and key not like 'logout %'";
+    for sql in [rows, copies] {
+        eventually("the expiry", async || database.sql(sql), |count| count == "0").await;
+    }
+
+    // Nothing expires now, so the rows stay.
+    server.terminate().await;
+    server.set_env("GUEST_EXPIRES_IN", "1d");
+    proxy.redirect_to(new.port());
+    server.restart().await;
+    let database = database.through(new.port());
+    let addresses = async || database.sql("select count(email) from players");
+    eventually("the repair", addresses, |count| count == "0").await;
+    for player in [&claimed, &unbound] {
+        check(&server, player).await.assert_error(404, "PLAYER_NOT_FOUND", None);
+        assert!(ClientBuilder::player(&server, player).try_open().await.is_err());
+    }
+    assert_eq!(database.sql(rows), "2");
+
+    server.kill9();
+    server.set_env("GUEST_EXPIRES_IN", "1s");
+    server.restart().await;
+    eventually("the second expiry", async || database.sql(rows), |count| count == "0").await;
 }

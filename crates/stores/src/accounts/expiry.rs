@@ -2,7 +2,7 @@
 //! deletion. The state machine checks each one again (`machine/src/guests/expiry.rs`).
 //!
 //! A guest in a database is first locked out through the Raft log, then deleted there, and then removed from the
-//! cluster's records. Any leader can resume this after any step.
+//! cluster's records, except for the lockout. Any leader can resume this after any step.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use serverv2_base::system::random;
 use serverv2_machine::{
-    ExpireGuests, ExpiryStep, PlayerId, RecordVisit, Rejection, ReportsView, SetGuestExpiry,
-    VisitsView, WallTime,
+    DEFAULTS_LEVEL, ExpireGuests, ExpiryStep, PlayerId, RecordVisit, Rejection, ReportsView,
+    SetGuestExpiry, VisitsView, WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::time::{Instant, sleep, timeout};
@@ -210,7 +210,10 @@ impl Expiry {
             self.propose(ExpiryStep::Cancel, kept).await?;
             let forget = |_| Box::pin(protections::forget(&database.pool, &deleted));
             database.query_with_timeout(SCAN_TIMEOUT, forget).await?;
-            self.propose(ExpiryStep::Finish, deleted).await?;
+            let level = self.cluster.read(|machine, _| machine.level()).value;
+            let step =
+                if level >= DEFAULTS_LEVEL { ExpiryStep::Retire } else { ExpiryStep::Finish };
+            self.propose(step, deleted).await?;
         }
         Ok(())
     }

@@ -21,10 +21,9 @@ use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
-    AccessChange, ChangeAccess, Command, CreatePlayer, DEFAULTS_LEVEL, Email, IssueTokens, Issued,
-    LinkPlayer, OpenExternalSession, OpenSession, Player, PlayerId, ProtectGuest,
-    RefreshExternalTokens, RefreshTokens, Rejection, RenamePlayer, ScopedKey, TokenLifetimes,
-    external_id, unbound_until,
+    Binding, Command, CreatePlayer, Email, IssueTokens, Issued, LinkPlayer, OpenExternalSession,
+    OpenSession, Player, PlayerId, ProtectGuest, RefreshExternalTokens, RefreshTokens, Rejection,
+    RenamePlayer, ScopedKey, TokenLifetimes, external_id,
 };
 use serverv2_raft::Cluster;
 use tokio::sync::Semaphore;
@@ -183,8 +182,13 @@ impl PostgresAccounts {
         self.cluster.read(|_, records| lost::is_erased(records, id)).value
     }
 
+    fn binding(&self, id: PlayerId) -> Option<Binding> {
+        self.cluster.read(|_, records| Binding::of(records, id)).value
+    }
+
     fn corrected(&self, player: Player) -> Player {
-        self.cluster.read(|_, records| unbound::correct(records, player)).value
+        let latest = self.binding(player.id);
+        unbound::correct(player, latest)
     }
 
     /// Issues the first token pair to a client that has proved to be this player.
@@ -204,9 +208,17 @@ impl Accounts for PostgresAccounts {
             return Box::pin(async { Ok(None) });
         }
         Box::pin(async move {
+            // First, or else a concurrent binding would look lost.
+            let latest = self.binding(id);
             let found =
                 self.query(|_| lost::find_or_restore(&self.database.pool, &self.cluster, id));
-            Ok(found.await?.map(|player| self.corrected(player)))
+            let found = found.await?.map(|player| unbound::correct(player, latest));
+            if let Some(binding) = latest.filter(|it| !it.is_undone)
+                && found.as_ref().is_some_and(|it| !it.is_registered())
+            {
+                Box::pin(unbound::protect_without(&self.cluster, id, binding)).await?;
+            }
+            Ok(found)
         })
     }
 
@@ -329,12 +341,14 @@ impl Accounts for PostgresAccounts {
 
     fn bind_email(&self, binding: EmailBinding) -> StoreFuture<'_, Issued> {
         Box::pin(async move {
-            let until = self.cluster.read(|_, it| unbound_until(it, binding.player)).value;
+            let latest = self.binding(binding.player);
             let bind = |maybe_committed| {
-                codes::bind(&self.database.pool, &self.codes, &binding, until, maybe_committed)
+                codes::bind(&self.database.pool, &self.codes, &binding, latest, maybe_committed)
             };
             let player = self.query(bind).await?;
             self.auth_cache.invalidate(player.id);
+            let bound = Binding { at: unbound::bound_at(&player), is_undone: false };
+            unbound::record(&self.cluster, player.id, bound).await?;
             self.issue_tokens(player, binding.lifetimes, None).await
         })
     }
@@ -345,9 +359,10 @@ impl Accounts for PostgresAccounts {
                 codes::recover(&self.database.pool, &self.codes, &code, maybe_committed)
             };
             let player = self.query(recover).await?;
-            // This node may not have heard of the unbinding yet.
-            let read = self.cluster.read_linearizable(|_, it| unbound::correct(it, player));
-            let player = read.await?.value;
+            // This node may not have heard yet that the address is unbound or replaced.
+            let id = player.id;
+            let latest = self.cluster.read_linearizable(|_, it| Binding::of(it, id)).await?.value;
+            let player = unbound::correct(player, latest);
             if !player.is_registered() {
                 return Err(Rejection::EmailUnbound.into());
             }
@@ -361,14 +376,11 @@ impl Accounts for PostgresAccounts {
             if !account.is_registered() {
                 return Err(Rejection::EmailUnbound.into());
             }
-            let until = unbound::bound_at(&account);
-            if self.cluster.read(|machine, _| machine.level()).value >= DEFAULTS_LEVEL {
-                let change = AccessChange::Unbind(until);
-                self.cluster.propose(ChangeAccess { player, change }, None).await?;
-            }
+            let undone = Binding { at: unbound::bound_at(&account), is_undone: true };
+            unbound::record(&self.cluster, player, undone).await?;
             let remove = |_| async {
                 let mut tx = self.database.pool.begin().await?;
-                unbound::remove(&mut tx, &[(player, until)]).await?;
+                unbound::remove(&mut tx, &[(player, undone)]).await?;
                 tx.commit().await
             };
             let removed = self.query(remove).await;

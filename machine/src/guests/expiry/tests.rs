@@ -1,6 +1,8 @@
 //! Tests of guest expiry.
 
 use super::*;
+use crate::limits::RESULT_MS;
+use crate::{AccessChange, ChangeAccess};
 use crate::{
     AccountsLocation, ActivatePack, Clocks, CloseSession, Command, CreateGuestWithTokens,
     CreatePlayer, Digest, Incarnation, JoinQueue, LATEST_LEVEL, MemoryRecords, NodeId, NodeUp,
@@ -209,6 +211,26 @@ fn external_guest_is_locked_out_until_the_database_has_decided() {
     assert!(!world.has_record_of("ann") && guests::is_protected(&world.records, player("bob")));
     assert_eq!(world.expire(&["bob"]), 0);
     world.ok(connect());
+}
+
+#[test]
+fn retired_guest_is_locked_out_until_another_retires_a_month_later() {
+    let mut world = World::with_guests(&[]);
+    world.ok(SetAccountsLocation { location: AccountsLocation::Database([1; 16]) });
+    let change = AccessChange::Binding(Binding { at: WallTime(7), is_undone: true });
+    world.ok(ChangeAccess { player: player("ann"), change });
+    let retire = |world: &mut World, name: &str, delay: u64| {
+        world.now += delay;
+        assert_eq!((world.expire(&[name]), world.step(ExpiryStep::Retire, &[name])), (1, 1));
+    };
+    retire(&mut world, "ann", EXPIRED);
+    // Her row was back.
+    retire(&mut world, "ann", 1);
+    retire(&mut world, "bob", RESULT_MS);
+    let connect = OpenExternalSession { open: open("ann"), name: "Ann".into() };
+    assert_eq!(world.apply(connect), Err(Rejection::PlayerUnknown));
+    retire(&mut world, "cat", 1);
+    assert!(!world.has_record_of("ann") && world.has_record_of("bob"));
 }
 
 #[test]

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use serverv2_machine::limits::{CODE_RESEND_MS, CODE_TRIES_MAX, CODE_TTL_MS, CODE_WINDOW_MS};
-use serverv2_machine::{Email, Player, Purpose, Rejection, WallTime};
+use serverv2_machine::{Binding, Email, Player, Purpose, Rejection};
 
 use super::error::{QueryError, is_unique_violation};
 use super::players::{self, player_columns, player_from_row};
@@ -96,13 +96,13 @@ pub(super) async fn check(
     verify.map(|_| ()).map_err(QueryError::Rejected)
 }
 
-/// Binds the email address to the player and consumes the code. The binding is later than `unbound_until`, even if the
-/// database's clock has gone back.
+/// Binds the email address to the player and consumes the code. The binding is later than `latest` and than the row's,
+/// even if the database's clock has gone back.
 pub(super) async fn bind(
     pool: &Arc<PgPool>,
     key: &CodeKey,
     binding: &EmailBinding,
-    unbound_until: Option<WallTime>,
+    latest: Option<Binding>,
     maybe_committed: bool,
 ) -> Result<Player, QueryError> {
     let mut tx = pool.begin().await?;
@@ -110,7 +110,7 @@ pub(super) async fn bind(
         Ok(code) => code,
         Err(rejection) => return commit_and_reject(tx, rejection).await,
     };
-    unbound::remove(&mut tx, unbound_until.map(|it| (binding.player, it)).as_slice()).await?;
+    unbound::remove(&mut tx, latest.map(|it| (binding.player, it)).as_slice()).await?;
     let sql = concat!("select ", player_columns!(), " from players where id = $1 for update");
     let row = tx.row(sql, &[binding.player.to_string().into()]).await?;
     let player = player_from_row(&row.ok_or(Rejection::PlayerUnknown)?)?;
@@ -123,11 +123,12 @@ pub(super) async fn bind(
     fail::fail_point!("code-used");
     let sql = concat!(
         "update players set email = $2, email_verified = true, is_registered = true, \
-         email_bound_at = greatest(now(), email_bound_at, to_timestamp(($3::int8 + 1) / 1000.0)) \
+         email_bound_at = greatest(now(), email_bound_at + interval '1 millisecond', \
+             to_timestamp(($3::int8 + 1) / 1000.0)) \
          where id = $1 returning ",
         player_columns!()
     );
-    let after = unbound_until.unwrap_or_default().0.cast_signed();
+    let after = latest.map_or(0, |it| it.at.0.cast_signed());
     let values = [player.id.to_string().into(), binding.code.email.as_str().into(), after.into()];
     let row = tx.row(sql, &values).await.map_err(|error| match is_unique_violation(&error) {
         true => QueryError::Rejected(Rejection::EmailTaken),

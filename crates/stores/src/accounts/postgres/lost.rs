@@ -33,11 +33,11 @@ struct Known {
     needs_protection: bool,
 }
 
-/// Returns whether this id is not an account's: it is a placeholder, or its player is erased or is expiring.
+/// Returns whether this id is not an account's: it is a placeholder, or its player is erased or has expired.
 pub(super) fn is_erased(records: &dyn Records, id: PlayerId) -> bool {
     id.is_erased()
         || ErasuresView::new(records).contains(id)
-        || VisitsView::new(records).is_expiring(id)
+        || VisitsView::new(records).has_expired(id)
 }
 
 /// Returns the name in a player's session, or else in a running battle, or else in their latest result.

@@ -55,12 +55,12 @@ pub(crate) async fn write(
     let mut tx = pool.begin().await?;
     let players: Vec<_> = changes.iter().flat_map(|(_, it)| it.players()).collect();
     lost::restore(&mut tx, cluster, &players).await?;
-    let unbinding = |(_, it): &(u64, Protection)| match *it {
-        Protection::Unbound(player, until) => Some((player, until)),
+    let binding = |(_, it): &(u64, Protection)| match *it {
+        Protection::Binding(player, binding) => Some((player, binding)),
         _ => None,
     };
-    let unbindings: Vec<_> = changes.iter().filter_map(unbinding).collect();
-    unbound::remove(&mut tx, &unbindings).await?;
+    let bindings: Vec<_> = changes.iter().filter_map(binding).collect();
+    unbound::remove(&mut tx, &bindings).await?;
     tx.run(sql, &values).await?;
     if let Some((previous, (last, _))) = previous.zip(changes.last()) {
         let sql = "update serverv2.requests set kind = $2, player = convert_to($2, 'UTF8') \
