@@ -256,7 +256,11 @@ fn build_configs(
     reason = "ring lacks post-quantum key exchange, but aws-lc needs its own C build"
 )]
 pub fn crypto_provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
+    // By default a client offers P-384. ring computes that in portable C, which takes milliseconds, and a few handshakes
+    // per second then keep a small node from replicating.
+    let kx_groups =
+        vec![ring::kx_group::X25519, ring::kx_group::SECP256R1, ring::kx_group::SECP384R1];
+    Arc::new(CryptoProvider { kx_groups, ..ring::default_provider() })
 }
 
 #[cfg(test)]

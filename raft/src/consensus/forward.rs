@@ -21,6 +21,8 @@ use crate::transport::peers::Peers;
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for the leader's reply to a read index request.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum number of idle connections that are kept for later requests.
+const IDLE_MAX: usize = 8;
 
 /// Sends requests from this node to the current leader.
 pub(crate) struct Forwarder {
@@ -67,8 +69,11 @@ impl Forwarder {
     ) -> Option<PeerResponse> {
         let mut client = self.client(leader)?;
         let result = client.call(&request, timeout).await;
-        // The client reconnects if necessary.
-        self.idle.lock().push(client);
+        let mut idle = self.idle.lock();
+        if idle.len() < IDLE_MAX {
+            // The client reconnects if necessary.
+            idle.push(client);
+        }
         match result {
             Ok(response) => Some(response),
             Err(error) => {

@@ -40,11 +40,10 @@ const RETRY: Duration = Duration::from_millis(20);
 const PERIOD: Duration = Duration::from_millis(200);
 /// Maximum number of checks in flight. The reply to an older one would already be stale.
 const CHECKS_IN_FLIGHT_MAX: usize = 5;
-/// Maximum number of idle readers kept, with their connections, for later checks.
-const IDLE_MAX: usize = 8;
 
-/// Gets the read index from the leader and waits until it is applied locally.
-pub(crate) struct IndexReader {
+/// Gets the read index from the leader and waits until it is applied locally. All checks share one, so a check that is
+/// abandoned during that wait takes no connection with it: a node that lags has no CPU time for handshakes.
+struct IndexReader {
     raft: Raft,
     forwarder: Forwarder,
     shared_state: SharedState,
@@ -53,7 +52,7 @@ pub(crate) struct IndexReader {
 impl IndexReader {
     /// Waits until everything acknowledged by any node before this call is applied here. Returns `false` if consensus
     /// has stopped.
-    pub(crate) async fn catch_up(&self) -> bool {
+    async fn catch_up(&self) -> bool {
         loop {
             if let Some(leader) = self.forwarder.other_leader(&self.raft) {
                 if let Some(index) = self.forwarder.read_index(leader).await {
@@ -74,10 +73,9 @@ impl IndexReader {
 
 /// Tracks how fresh this node's state is. Owned only by the node and dropped with it.
 pub(crate) struct ReadFreshness {
-    raft: Raft,
     node: u64,
     peers: Option<Peers>,
-    shared_state: SharedState,
+    reader: Arc<IndexReader>,
     state: Arc<FreshnessState>,
 }
 
@@ -88,7 +86,6 @@ struct FreshnessState {
     confirmed_at: watch::Sender<Option<Instant>>,
     /// Time since which callers have been waiting for the next successful check.
     waiting_since: Mutex<Option<Instant>>,
-    idle: Mutex<Vec<IndexReader>>,
 }
 
 impl ReadFreshness {
@@ -99,7 +96,9 @@ impl ReadFreshness {
         peers: Option<Peers>,
         shared_state: SharedState,
     ) -> Self {
-        Self { raft, node, peers, shared_state, state: Arc::default() }
+        let forwarder = Forwarder::new(node, peers.clone());
+        let reader = Arc::new(IndexReader { raft, forwarder, shared_state });
+        Self { node, peers, reader, state: Arc::default() }
     }
 
     /// Returns the time since the latest successful check started.
@@ -118,26 +117,15 @@ impl ReadFreshness {
         timeout_at(waiting_since + FRESHNESS_WAIT_MAX, fresh).await.is_ok_and(|fresh| fresh.is_ok())
     }
 
-    fn reader(&self) -> IndexReader {
-        let forwarder = Forwarder::new(self.node, self.peers.clone());
-        IndexReader { raft: self.raft.clone(), forwarder, shared_state: self.shared_state.clone() }
-    }
-
     /// Runs one check. Returns `false` if consensus has stopped.
     pub(crate) async fn check(self: Arc<Self>) -> bool {
-        let (state, node) = (self.state.clone(), NodeId(self.node));
-        let idle = state.idle.lock().pop();
-        let reader = idle.unwrap_or_else(|| self.reader());
+        let (state, reader, node) = (self.state.clone(), self.reader.clone(), NodeId(self.node));
         // A long wait must not keep the tracker alive after the node is dropped.
         drop(self);
         let started = Instant::now();
         let caught_up = reader.catch_up().await;
         // Other nodes do not wait for a node that is marked dead, so it must not become fresh.
         let is_live = reader.shared_state.liveness().is_live(node);
-        let mut idle = state.idle.lock();
-        if idle.len() < IDLE_MAX {
-            idle.push(reader);
-        }
         if caught_up && is_live {
             *state.waiting_since.lock() = None;
             state.confirmed_at.send_modify(|last| *last = (*last).max(Some(started)));
@@ -158,7 +146,7 @@ pub(crate) async fn keep_fresh(freshness: Weak<ReadFreshness>) {
                 if checks.len() < CHECKS_IN_FLIGHT_MAX {
                     // A reply after `STALENESS_MAX` is already stale, but waiting longer keeps the connection to a
                     // distant leader.
-                    let leader = freshness.peers.as_ref().zip(forward::leader(&freshness.raft));
+                    let leader = freshness.peers.as_ref().zip(forward::leader(&freshness.reader.raft));
                     let network = leader.map(|(peers, to)| peers.own.rtts.first_request(to));
                     let max_wait = STALENESS_MAX + network.unwrap_or_default();
                     checks.spawn(timeout(max_wait, freshness.check()));

@@ -52,6 +52,19 @@ async fn only_nodes_with_the_same_ca_can_connect() {
 }
 
 #[tokio::test]
+async fn nodes_agree_on_the_cheapest_key_exchange() {
+    let config = PeerTlsConfig::new(throwaway::configs(crypto_provider()).unwrap());
+    let (client_io, server_io) = duplex(16 * 1024);
+    let (client, _server) = tokio::try_join!(
+        config.client.connect(ServerName::try_from("node").unwrap(), client_io),
+        tokio_rustls::TlsAcceptor::from(config.server.clone()).accept(server_io),
+    )
+    .unwrap();
+    let group = client.get_ref().1.negotiated_key_exchange_group().unwrap();
+    assert_eq!(group.name(), rustls::NamedGroup::X25519);
+}
+
+#[tokio::test]
 async fn new_certificates_apply_once_files_are_consistent() {
     let (ours, theirs) = (new_ca(), new_ca());
     let dir = issue::issue(ours.path(), 1).unwrap();
