@@ -47,6 +47,7 @@ const RETRY_MAX: Duration = Duration::from_millis(100);
 const WAITING: u8 = 0;
 const PROPOSED: u8 = 1;
 const CANCELLED: u8 = 2;
+const IN_DOUBT: u8 = 3;
 
 /// Tracks whether a proposal may have been sent. Shared by the caller and the batcher.
 #[derive(Default)]
@@ -60,12 +61,17 @@ impl ProposalPhase {
 
     /// Marks the proposal as sent, possibly not for the first time. Returns `false` if it was cancelled.
     fn mark_sent(&self) -> bool {
-        self.transition(WAITING, PROPOSED) || self.0.load(Ordering::SeqCst) == PROPOSED
+        self.transition(WAITING, PROPOSED) || self.0.load(Ordering::SeqCst) != CANCELLED
     }
 
     /// Marks the proposal as waiting again, after it was rejected before being appended.
     fn mark_unsent(&self) {
         self.transition(PROPOSED, WAITING);
+    }
+
+    /// Records that an attempt may still be committed, even if all later ones are rejected.
+    fn mark_in_doubt(&self) {
+        self.transition(PROPOSED, IN_DOUBT);
     }
 
     fn transition(&self, from: u8, to: u8) -> bool {
@@ -224,7 +230,7 @@ impl Batcher {
                     return true;
                 }
                 // The batch may still be committed. The request ids make a duplicate harmless.
-                WriteOutcome::Unknown => {}
+                WriteOutcome::Unknown => batch.iter().for_each(|it| it.phase.mark_in_doubt()),
                 WriteOutcome::Rejected => {
                     batch.iter().for_each(|pending| pending.phase.mark_unsent());
                 }

@@ -198,3 +198,17 @@ async fn only_large_proposals_are_busy_while_their_memory_is_used_up() {
     drop((first, rest));
     assert!(charged(join(16_000)).is_ok());
 }
+
+#[test]
+fn rejected_retry_does_not_prove_that_an_earlier_attempt_has_failed() {
+    for is_in_doubt in [false, true] {
+        let phase = ProposalPhase::default();
+        assert!(phase.mark_sent());
+        if is_in_doubt {
+            phase.mark_in_doubt();
+            assert!(phase.mark_sent());
+        }
+        phase.mark_unsent();
+        assert_eq!(phase.cancel(), !is_in_doubt);
+    }
+}
