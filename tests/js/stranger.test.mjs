@@ -109,6 +109,7 @@ test('a stranger gets no account and no secret from what is public', async t => 
   await tryNewKeys()
   for (let moves = 1; moves < 4; moves += 1) await step()
   await eventually('the report', async () => (await send('GET', '/api/v1/battles')).includes(annsPublicId))
+  await eventually('the end', () => players[0].ends.length)
   await players[0].createRoom({ password: PASSWORD })
   // The code of the room was shared, and its password was not.
   await tryEverywhere(players[0].status.room.code)

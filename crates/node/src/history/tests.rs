@@ -90,6 +90,8 @@ async fn each_process_continues_the_history_once() {
         history.add("leader", false, &format!("term {run}"));
         history.sample(sample(run));
         close(history).await;
+        // sled's lock can outlast the store, which only matters within one process.
+        fs::File::open(dir.path().join("history/db")).unwrap().lock().unwrap();
     }
     let history = open(dir.path());
     save(&history).await;
