@@ -74,7 +74,8 @@ async fn nodes_exit_with_a_killed_supervisor_and_keep_their_state_and_tokens() {
     server.kill9();
     wait_until_all_stopped(&before).await;
     server.restart().await;
-    assert_eq!(verify(access_token(&created["data"]), &server).await, 200);
+    let verified = || verify(access_token(&created["data"]), &server);
+    assert_eq!(eventually("a fresh state", verified, |status| *status != 503).await, 200);
     waiting.reconnect(&server).await;
     waiting.join().await;
     let other = TestPlayer::new(&server, 1).await;
