@@ -38,7 +38,10 @@ impl Draw<'_> {
         let stores_packs = level >= PACKS_LEVEL;
         let has_builtin = machine.nodes().any(|it| it.packs.contains(&builtin_pack()));
         let wants_rules = stores_packs && (self.log.is_scripted || !has_builtin);
-        let active = machine.playable_pack(self.records);
+        let default = self.default_game();
+        let has_rules = default
+            .as_ref()
+            .is_some_and(|it| it.pack.is_scripted() && it.is_playable(self.records));
         let packs = PacksView::new(self.records);
         Some(if machine.accounts_location().is_none() && self.records.player_count() == 0 {
             self.accounts_location().into()
@@ -46,13 +49,19 @@ impl Draw<'_> {
             RaiseLevel { level: self.log.first_level }.into()
         } else if level < LATEST_LEVEL && machine.session_count() > 2 && self.one_in(70) {
             RaiseLevel { level: self.of([level + 1, LATEST_LEVEL]) }.into()
-        } else if wants_rules && !active.is_some_and(PackRef::is_scripted) && self.one_in(2) {
+        } else if wants_rules && !has_rules && self.one_in(2) {
             match packs.is_complete(&scripted_pack(1)) {
-                true => ActivatePack { pack: scripted_pack(1) }.into(),
+                true => self.activate(scripted_pack(1)),
                 false => self.store_pack(1).into(),
             }
-        } else if machine.active_pack().is_none() && has_builtin && self.one_in(2) {
-            ActivatePack { pack: builtin_pack() }.into()
+        } else if default.is_none() && has_builtin && self.one_in(2) {
+            self.activate(builtin_pack())
+        } else if self.log.has_games
+            && level >= DEFAULTS_LEVEL
+            && !machine.has_named_games()
+            && self.one_in(8)
+        {
+            self.offer_games()?.into()
         } else if !machine.reports_enabled() && self.one_in(8) {
             SetReports { enabled: true }.into()
         } else if level >= WEBHOOKS_LEVEL
@@ -96,10 +105,6 @@ impl Draw<'_> {
 
     fn wrong_pack(&self) -> PackRef {
         PackRef { engine: self.text(PACK_ENGINE_LEN_MAX), digest: Digest([8; 32]) }
-    }
-
-    pub(crate) fn active_pack(&self) -> Option<PackRef> {
-        self.or_wrong(self.machine.active_pack().cloned(), Some(scripted_pack(0)))
     }
 
     pub(crate) fn any_pack(&self) -> PackRef {

@@ -8,6 +8,7 @@
 mod accounts;
 mod battles;
 mod cluster;
+mod games;
 pub mod levels;
 mod matchmaking;
 mod random;
@@ -46,6 +47,8 @@ pub struct Generator {
     /// The largest battle of the rule set `table`.
     seats: usize,
     has_sides: bool,
+    /// Whether the cluster gets several games.
+    has_games: bool,
     selections: Cell<u64>,
     /// The token that was presented last. The state does not show a token once it is used.
     last_token: Cell<Option<(PlayerId, TokenId)>>,
@@ -74,6 +77,7 @@ impl Generator {
             is_scripted: focus == Area::Correspondence || !random.one_in(4),
             seats,
             has_sides: seats > 2 && random.one_in(2),
+            has_games: random.one_in(2),
             selections: Cell::new(0),
             last_token: Cell::new(None),
             codes: RefCell::default(),

@@ -58,7 +58,8 @@ impl Draw<'_> {
             self.of([casual.as_str(), "ranked", "steady", usual, usual, usual]),
             "strange",
         );
-        self.queue_of(id(&format!("{}{name}", if takes_days { "days-" } else { "" })))
+        let name = id(&format!("{}{name}", if takes_days { "days-" } else { "" }));
+        self.queue_of(self.in_any_game(name))
     }
 
     fn queue_of(&self, rule_set: RuleSetId) -> QueueConfig {
@@ -68,7 +69,7 @@ impl Draw<'_> {
             Pairing::ByRating(RatingWindow { initial: 20, per_second: 5, max: 60, timeout_s: 30 });
         let (elo, glicko, max) = (Some(RatingSystem::Elo), Some(RatingSystem::Glicko2), u32::MAX);
         (queue.pairing, queue.rating, queue.battles_at_once) =
-            match rule_set.as_str().trim_start_matches("days-") {
+            match rule_set.name().trim_start_matches("days-") {
                 "ranked" => (narrow, elo, 1),
                 "steady" => (narrow, glicko, 0),
                 "strange" => {
@@ -161,7 +162,7 @@ impl Draw<'_> {
         };
         let named = RuleSetChoice::Named(queue.rule_set.clone());
         let choice = self.of([RuleSetChoice::Legacy, RuleSetChoice::Default, named]);
-        let (join, pack) = (self.join(session, takes_days), self.active_pack()?);
+        let (join, pack) = (self.join(session, takes_days), self.active_pack(&queue.rule_set)?);
         Some(JoinChecked { join, queue, known: self.known(), pack, choice, rematch_of: Added(of) })
     }
 
@@ -177,7 +178,8 @@ impl Draw<'_> {
         };
         let result = if self.one_in(4) { Err("refused".into()) } else { Ok(kept) };
         let position = self.or_wrong(ticket.position, 1);
-        Some(RecheckTicket::new(ticket.session.clone(), position, self.active_pack()?, result))
+        let pack = self.active_pack(&ticket.queue?.0.rule_set)?;
+        Some(RecheckTicket::new(ticket.session.clone(), position, pack, result))
     }
 
     pub(crate) fn post_ticket(&self) -> Option<PostTicket> {
@@ -195,6 +197,7 @@ impl Draw<'_> {
                     self.machine.all_tickets().filter(|it| it.is_invitation() || self.errs()),
                 )?;
                 request.queue = self.or_wrong(ticket.queue?.0.clone(), request.queue);
+                request.pack = self.active_pack(&request.queue.rule_set)?;
                 WantedOpponent::Inviter(ticket.session.clone())
             }
         };
@@ -221,7 +224,7 @@ impl Draw<'_> {
             is_listed: self.one_in(2),
         };
         let (pack, clocks, options) =
-            (self.active_pack()?, self.clocks(takes_days), self.options());
+            (self.active_pack(&queue.rule_set)?, self.clocks(takes_days), self.options());
         Some(StartBattle { seats, pack, queue, clocks, ready_ms: self.ms(), assignment, options })
     }
 
@@ -335,8 +338,8 @@ impl Draw<'_> {
         let check =
             |it: &Member| Some(CheckedTeam::new(it.session.player, it.team.as_ref()?, self.team()));
         Some(StartCheckedPrivateRoom {
+            pack: self.active_pack(&rule_set)?,
             start: StartPrivateRoom { session, team, rule_set, clocks, terms, rules },
-            pack: self.active_pack()?,
             others: guests().filter_map(check).collect(),
         })
     }

@@ -186,7 +186,9 @@ table! { |d|
     }
     Packs {
         3 StorePack = d.store_pack(d.below(20) as u8);
-        2 ActivatePack { pack: d.any_pack() };
+        2 ActivatePack { pack: d.when(!d.machine.has_named_games())?.any_pack() };
+        1 OfferGames = d.offer_games()?;
+        6 ChangeGames = d.change_games()?;
         2 StartUpload = d.start_upload();
         5 StoreAssets = d.store_assets()?;
         5 StoreRules = StoreRules(d.store_pack(d.upload()?));

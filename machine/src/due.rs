@@ -80,7 +80,11 @@ impl Machine {
         while let Some(due) = self.due.pop_due(ctx.now) {
             match due {
                 Due::Grace(room, seat) => self.expire_grace(ctx, room, seat),
-                Due::RoomAge(room) => self.abort_expired(ctx, room),
+                Due::RoomAge(room) => {
+                    if !self.shelve(ctx, room) {
+                        self.abort_expired(ctx, room);
+                    }
+                }
                 Due::RoomRemoval(room) => self.remove_room(ctx, room),
                 Due::TicketDrop(session) => self.expire_ticket(ctx, &session),
                 Due::FamilyEnd(family) => drop(self.tokens.remove(family)),

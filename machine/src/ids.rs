@@ -8,8 +8,11 @@ use std::sync::Arc;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use sha2::{Digest as _, Sha256};
 
-use crate::limits::{EMAIL_LEN_MAX, KEY_LEN_MAX, RULE_SET_ID_LEN_MAX, SOCKET_ID_LEN_MAX};
+use crate::limits::{
+    EMAIL_LEN_MAX, GAME_ID_LEN_MAX, KEY_LEN_MAX, RULE_SET_ID_LEN_MAX, SOCKET_ID_LEN_MAX,
+};
 use crate::seats::Seat;
 
 /// Length of a [`NanoId`] in characters, on the wire and in storage.
@@ -266,11 +269,110 @@ text_newtype!(
 );
 
 text_newtype!(
-    /// Id of a rule set, which also identifies its queue and its ratings.
-    RuleSetId,
-    RULE_SET_ID_LEN_MAX,
-    |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
+    /// Id of a game.
+    GameId,
+    GAME_ID_LEN_MAX,
+    is_name_character
 );
+
+fn is_name_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
+}
+
+impl GameId {
+    /// Returns the game of the packs with this `id`. That can be any text, so one that is no game's id loses its other
+    /// characters and gets a hash.
+    pub fn of_pack(id: &str) -> Self {
+        id.parse().unwrap_or_else(|InvalidId| {
+            let words = id.split(|c| !is_name_character(c)).filter(|word| !word.is_empty());
+            let kept = words.flat_map(|word| word.chars().chain(['-']));
+            let kept: String = kept.take(GAME_ID_LEN_MAX - 8).collect();
+            let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(id).into();
+            Self(format!("{kept}{:08x}", u32::from_be_bytes([a, b, c, d])).into())
+        })
+    }
+
+    /// Returns the id of a cluster's only game, until a node has named it.
+    pub(crate) fn provisional() -> Self {
+        Self("default".into())
+    }
+}
+
+impl std::borrow::Borrow<str> for GameId {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+/// Id of a rule set, which also identifies its queue and its ratings.
+///
+/// Packs and clients know only its [name](Self::name), and `parse` accepts no more. In stored data, the name has the prefix
+/// `GAME/`, except in the cluster's first game: see [`Game::key`](crate::Game::key).
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(transparent)]
+pub struct RuleSetId(Arc<str>);
+
+impl RuleSetId {
+    /// Parses the stored form.
+    pub fn from_stored(text: &str) -> Result<Self, InvalidId> {
+        let Some((game, name)) = text.split_once('/') else { return text.parse() };
+        Ok(name.parse::<Self>()?.within(Some(&game.parse()?)))
+    }
+
+    /// Returns the stored form.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Returns the id within its game.
+    pub fn name(&self) -> &str {
+        self.0.split_once('/').map_or(self.as_str(), |(_, name)| name)
+    }
+
+    /// Returns the game of a stored id. `first` is from [`Machine::first_game`](crate::Machine::first_game).
+    pub fn game(&self, first: &GameId) -> GameId {
+        self.named_game().unwrap_or_else(|| first.clone())
+    }
+
+    /// Returns the game of a stored id, unless that is the first game.
+    pub fn named_game(&self) -> Option<GameId> {
+        self.prefix().map(|game| GameId(game.into()))
+    }
+
+    pub(crate) fn prefix(&self) -> Option<&str> {
+        self.0.split_once('/').map(|(game, _)| game)
+    }
+
+    pub(crate) fn within(&self, game: Option<&GameId>) -> Self {
+        match game {
+            _ if game.map(GameId::as_str) == self.prefix() => self.clone(),
+            Some(game) => Self(format!("{game}/{}", self.name()).into()),
+            None => Self(self.name().into()),
+        }
+    }
+}
+
+impl FromStr for RuleSetId {
+    type Err = InvalidId;
+
+    fn from_str(text: &str) -> Result<Self, InvalidId> {
+        let fits = (1..=RULE_SET_ID_LEN_MAX).contains(&text.len());
+        (fits && text.chars().all(is_name_character)).then(|| Self(text.into())).ok_or(InvalidId)
+    }
+}
+
+impl<'de> Deserialize<'de> for RuleSetId {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = <std::borrow::Cow<'de, str>>::deserialize(deserializer)?;
+        Self::from_stored(&text).map_err(D::Error::custom)
+    }
+}
+
+impl fmt::Display for RuleSetId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
 
 pub(crate) const PRIVATE_ROOM_CODE_LEN: usize = 6;
 

@@ -63,7 +63,8 @@
 //!
 //! | Directory | Feature |
 //! |---|---|
-//! | `nodes` | processes, the active pack and feature level, and the limits on each node's battles |
+//! | `nodes` | processes, the feature level, and the limits on each node's battles |
+//! | `games` | games, their active packs, and the game of a stored rule set |
 //! | `packs` | stored rules and their assets, uploads, and engines in Node.js |
 //! | `accounts` | players, email addresses and their codes, the external database, and external ids |
 //! | `guests` | secret ids, and the expiry of inactive guests |
@@ -115,6 +116,7 @@ mod due;
 mod effect;
 mod entry;
 mod erasures;
+mod games;
 mod guests;
 mod ids;
 mod inventory;
@@ -171,14 +173,15 @@ pub use dedup::{DedupFloor, KeyScope, ScopedKey};
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
+pub use games::{Game, UnknownGame};
 pub use guests::visits::VisitsView;
 pub use guests::{
     GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_about_guests, is_open_guest,
     is_protected, unbound_until,
 };
 pub use ids::{
-    ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,
-    RequestId, RoomId, RuleSetId, SessionId, SessionKey, SocketId, TokenId,
+    ClientKey, Email, FamilyId, GameId, Incarnation, InvalidId, NanoId, NodeId, PlayerId,
+    PrivateRoomCode, RequestId, RoomId, RuleSetId, SessionId, SessionKey, SocketId, TokenId,
 };
 pub use inventory::Inventory;
 pub use levels::{DEFAULTS_LEVEL, FIRST_LEVEL, LATEST_LEVEL, SERVED_LEVEL_MIN};

@@ -33,6 +33,8 @@ pub const ADDRESS_LEN_MAX: usize = 64;
 pub const EMAIL_LEN_MAX: usize = 254;
 /// Maximum length of an id in the studio's own login, in bytes. A longer one is rejected.
 pub const EXTERNAL_ID_BYTES_MAX: usize = 255;
+/// Maximum length of a game's id in bytes. A longer one is invalid.
+pub const GAME_ID_LEN_MAX: usize = 64;
 /// Maximum length of a rule set id in bytes. A longer one is invalid.
 pub const RULE_SET_ID_LEN_MAX: usize = 64;
 /// Maximum length of a player name in characters (docs/protocol §6.2). A longer one is rejected.
@@ -138,8 +140,11 @@ pub const NODES_MAX: usize = 64;
 pub const PACKS_PER_NODE_MAX: usize = 16;
 /// Maximum length in bytes of the engine name in a pack reference. A node that announces a longer one is rejected.
 pub const PACK_ENGINE_LEN_MAX: usize = 64;
-/// Maximum number of stored packs, including incomplete ones but not those retained for reports or correspondence battles. Another one
-/// evicts an unused pack or is rejected (`PACKS_FULL`).
+/// Maximum number of games. Another one replaces a retired game or is rejected (`TOO_MANY_GAMES`).
+pub const GAMES_MAX: usize = 256;
+/// Maximum number of stored packs, including incomplete ones. Another one evicts an unused pack or is rejected (`PACKS_FULL`).
+/// These do not count: the active and the previous pack of each game, up to [`GAMES_MAX`] newer ones that await their activation,
+/// and those that reports or correspondence battles retain.
 pub const PACKS_STORED_MAX: usize = 16;
 /// Maximum number of packs that are retained for deferred reports. The reports of further packs are rendered at once.
 pub const PACKS_RETAINED_MAX: usize = 128;

@@ -142,6 +142,15 @@ pub enum Rejection {
     /// The nodes are overloaded or short of disk space, so no battle starts for now.
     #[error("the cluster cannot start another battle now")]
     ClusterBusy,
+    /// The cluster has no such game, or it is retired.
+    #[error("the cluster does not offer this game")]
+    GameUnknown,
+    /// The limit on games has been reached.
+    #[error("too many games: retire one first")]
+    TooManyGames,
+    /// The default game would be a retired one.
+    #[error("the default game cannot be retired: make another game the default first")]
+    DefaultGameRetired,
 }
 
 impl From<PrivateRoomRejection> for Rejection {
@@ -210,6 +219,9 @@ impl Rejection {
             Self::CorrespondenceFull => "GAMES_FULL",
             Self::RematchUnavailable => "REMATCH_UNAVAILABLE",
             Self::ClusterBusy => "CLUSTER_BUSY",
+            Self::GameUnknown => "GAME_UNKNOWN",
+            Self::TooManyGames => "TOO_MANY_GAMES",
+            Self::DefaultGameRetired => "DEFAULT_GAME_RETIRED",
         }
     }
 }

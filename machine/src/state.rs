@@ -20,6 +20,7 @@ use crate::codec::Added;
 use crate::dedup::{ClientKeys, DedupWindows, ScopedKey};
 use crate::due::DueSet;
 use crate::effect::Effect;
+use crate::games::Games;
 use crate::ids::RequestId;
 use crate::levels::{DEFAULTS_LEVEL, FIRST_LEVEL};
 use crate::nodes::Nodes;
@@ -60,6 +61,8 @@ pub struct Machine {
     pub(crate) reports: Reports,
     /// The time of the last restore or recovery; see `restores/returns.rs`.
     pub(crate) restored_at: Added<Option<LogTime>, DEFAULTS_LEVEL>,
+    /// The games, once the first has its id; see `games/mod.rs`.
+    pub(crate) games: Added<Option<Games>, DEFAULTS_LEVEL>,
     /// Last opponents and private rooms. Both exist from feature level 5 on and are serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) last_opponents: LastOpponents,
@@ -185,6 +188,7 @@ impl Machine {
             kicks: Kicks::default(),
             departures: Departures::default(),
             restored_at: Added(None),
+            games: Added(None),
             restored_until: None,
             due: DueSet::default(),
         }

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
 use serverv2_machine::{
-    Command, DrainNode, Incarnation, LogTime, Machine, NodeGone, NodeId, PackRef, Records, Request,
-    RequestId, ScopedKey,
+    ChangeGames, Command, DrainNode, Incarnation, LogTime, Machine, NodeGone, NodeId, PackRef,
+    Records, Request, RequestId, ScopedKey,
 };
 use tokio::time::Instant;
 
@@ -376,7 +376,17 @@ impl Cluster {
         Box::pin(self.0.reach_served_level())
     }
 
-    /// Makes this the pack for new battles.
+    /// Returns whether the cluster had no pack yet when this process started.
+    pub fn is_new(&self) -> bool {
+        self.0.is_in_new_cluster.load(std::sync::atomic::Ordering::Acquire)
+    }
+
+    /// Changes games that have their ids.
+    pub fn change_games(&self, command: ChangeGames) -> BoxFuture<'_, Result<(), UpgradeError>> {
+        Box::pin(self.0.change_games(command))
+    }
+
+    /// Makes this the pack of the only game, while that has no id.
     pub fn activate_pack(&self, pack: PackRef) -> BoxFuture<'_, Result<(), UpgradeError>> {
         Box::pin(self.0.activate_pack(pack))
     }

@@ -110,6 +110,8 @@ pub(crate) struct RaftNode {
     raise_timeout: Duration,
     /// Whether this process has formed a new cluster, and has yet to raise its feature level.
     is_founder: AtomicBool,
+    /// Whether the cluster had no pack when this process announced itself.
+    pub(crate) is_in_new_cluster: AtomicBool,
     pub(crate) notices: Arc<Notices>,
     pub(crate) relay: Arc<Relay>,
     started: AtomicBool,
@@ -415,6 +417,7 @@ async fn build(
         cluster_name: config.cluster_name,
         raise_timeout: Duration::from_millis(config.node_gone_after_ms) + upgrade::RAISE_TIMEOUT,
         is_founder: AtomicBool::new(false),
+        is_in_new_cluster: AtomicBool::new(false),
         notices,
         relay,
         started: AtomicBool::new(false),

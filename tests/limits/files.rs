@@ -7,7 +7,7 @@ use serverv2_battle::scripted::assets;
 use serverv2_config::addresses::postgres::passfile;
 use serverv2_config::{file, secret_files};
 use serverv2_machine::limits::{
-    PACK_PART_BYTES_MAX, PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
+    GAMES_MAX, PACK_PART_BYTES_MAX, PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
 };
 use serverv2_rules::BUNDLE_BYTES_MAX;
 
@@ -34,7 +34,8 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Assets of a pack", bytes(assets::ASSETS_BYTES_MAX), "a few MB of pictures and sounds", REJECTED),
         ("Asset files of a pack", count(assets::ASSET_FILES_MAX), "one per card or piece", REJECTED),
         ("One part of scripted rules in the Raft log", bytes(PACK_PART_BYTES_MAX), "all parts but the last are full", "no node creates a larger one"),
-        ("Packs stored by a cluster", count(PACKS_STORED_MAX), "the current one and the previous one",
+        ("Games of a cluster", count(GAMES_MAX), "1 to 10", "a retired game is forgotten; `TOO_MANY_GAMES` if there is none"),
+        ("Packs stored by a cluster", count(PACKS_STORED_MAX), "older versions; each game's last two do not count",
             "the oldest that no battle uses is evicted; `PACKS_FULL` if there is none"),
         ("Further packs stored for deferred reports", count(PACKS_RETAINED_MAX), "the versions of the last week",
             "the reports of newer packs are recorded during the battle"),

@@ -134,7 +134,7 @@ impl StartBattle {
         {
             return Err(Rejection::InputInvalid);
         }
-        if machine.playable_pack(ctx.records) != Some(&self.pack) {
+        if machine.playable_pack(ctx.records, &self.queue.rule_set).as_ref() != Some(&self.pack) {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
         let players = self.seats.each_ref().map(|it| SessionKey::away(it.player));

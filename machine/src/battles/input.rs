@@ -424,9 +424,9 @@ impl Clocks {
         self.kind == ClockKind::Correspondence
     }
 
-    /// Returns whether only these clocks limit a player's absence, while another player is there.
-    pub fn keep_seats(self) -> bool {
-        *self.grace == Grace::Clock && (self.turn_s > 0 || self.total_s > 0)
+    /// Returns whether a player's time is limited.
+    pub fn have_limit(self) -> bool {
+        self.turn_s > 0 || self.total_s > 0
     }
 
     /// Returns the time for which an animation can pause the clocks, in milliseconds, if it can.

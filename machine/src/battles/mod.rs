@@ -216,9 +216,10 @@ impl Machine {
         if self.level >= RESULTS_LEVEL {
             backend::end(ctx.records, id, ctx.now);
         }
-        if setup.clocks.is_correspondence() {
-            // Reports are deleted in order, so an open one would keep all later ones for months.
+        if setup.reports_at_end() {
             self.open_report(ctx, id, &setup);
+        }
+        if setup.clocks.is_correspondence() {
             CorrespondenceWriter(ctx.records).end(id, (told, ctx.wall), ctx.now);
             ctx.emit(Effect::CorrespondenceChanged { players: setup.player_ids() });
         } else if let Some(until) = last_grace {

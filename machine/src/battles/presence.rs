@@ -11,7 +11,8 @@
 //!   over the battle. These sessions are recorded with the loss.
 //!
 //! If a grace period ends while all other players are also disconnected, it is extended to the end of the last one. If
-//! nobody has returned by then, the battle is aborted: an outage has no winner.
+//! nobody has returned by then, the battle is aborted: an outage has no winner. One without clocks is kept instead
+//! (`correspondence/shelving.rs`).
 //!
 //! A session that was bound to a seat has *inherited* the battle, and its player may be unaware of that. If they queue
 //! from that session, they therefore leave the battle first. Once a bound session has sent an input, the player is
@@ -200,7 +201,7 @@ impl Machine {
         if room.is_correspondence() {
             return self.expire_vacancy(ctx, id, seat);
         }
-        let keeps_seats = room.setup.clocks.keep_seats();
+        let (keeps_seats, waits) = (room.setup.keeps_seats(), room.setup.waits());
         let others = room.seats.others(seat).map(|other| room.seat(other));
         let others =
             others.filter(|it| !(it.is_gone() || keeps_seats && it.session.player.is_bot()));
@@ -211,11 +212,16 @@ impl Machine {
             // All who have not left are lost.
             Some(Some(last)) => Some(last),
             Some(None) if keeps_seats => Some(ctx.now.plus_ms(TABLE_ABSENCE_MS)),
+            None if waits => Some(ctx.now),
             _ => None,
         };
         match extended {
             None => self.leave_battle(ctx, id, seat, LeaveReason::GraceExpired),
-            Some(deadline) if deadline <= ctx.now => self.finish(ctx, id, None),
+            Some(deadline) if deadline <= ctx.now => {
+                if !self.shelve(ctx, id) {
+                    self.finish(ctx, id, None);
+                }
+            }
             Some(deadline) => {
                 if let Presence::LostSeat(lost) = &mut room.seat_mut(seat).presence {
                     lost.deadline = deadline;

@@ -3,12 +3,33 @@
 //! A stored battle is replayed from its first input, and has to reach the same messages, clocks and result. Each later
 //! change to how rules are run is therefore a question here, and the answer never changes during a battle.
 
-use super::input::BattleSetup;
+use super::input::{BattleSetup, Grace};
 use crate::levels::{DEFAULTS_LEVEL, OWNER_LEVEL, RESULTS_LEVEL, STEPS_LEVEL, TABLES_LEVEL};
 
 /// The version of a battle's behaviour. A battle of the built-in game has the first, whenever it began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BattleVersion(u32);
+
+impl BattleSetup {
+    /// Whether this is a live battle that nobody loses by being away, and that can go on as a correspondence battle.
+    pub fn waits(&self) -> bool {
+        *self.level >= DEFAULTS_LEVEL
+            && *self.clocks.grace == Grace::Clock
+            && !self.clocks.have_limit()
+            && !self.clocks.is_correspondence()
+    }
+
+    /// Whether only the clocks, if any, limit a player's absence while another player is there.
+    pub fn keeps_seats(&self) -> bool {
+        self.waits() || *self.clocks.grace == Grace::Clock && self.clocks.have_limit()
+    }
+
+    /// Whether the report is opened only at the end. Reports are deleted in order, so an open one would keep all later
+    /// ones for months.
+    pub fn reports_at_end(&self) -> bool {
+        self.clocks.is_correspondence() || self.waits()
+    }
+}
 
 impl BattleVersion {
     /// Returns the version of the battle with this setup.

@@ -34,6 +34,7 @@ pub use crate::battles::witnesses::*;
 pub use crate::correspondence::commands::*;
 pub use crate::due::*;
 pub use crate::erasures::commands::*;
+pub use crate::games::commands::*;
 pub use crate::guests::commands::*;
 pub use crate::guests::expiry::*;
 pub use crate::nodes::capacity::*;
@@ -157,6 +158,8 @@ table::commands! {
         Serving => Done,
         HoldAbsentSeats => Done,
         AwaitOwner => Done,
+        OfferGames => Done,
+        ChangeGames => Done,
     }
 }
 

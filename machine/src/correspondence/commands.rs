@@ -159,7 +159,8 @@ impl PostTicket {
     ) -> Result<(), Rejection> {
         let JoinChecked { join, queue, .. } = &self.request;
         machine.check_authenticated(&join.session)?;
-        if machine.playable_pack(ctx.records) != Some(&self.request.pack) {
+        if machine.playable_pack(ctx.records, &queue.rule_set).as_ref() != Some(&self.request.pack)
+        {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
         if !join.clocks.is_correspondence()

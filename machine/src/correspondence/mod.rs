@@ -5,6 +5,7 @@
 
 pub(crate) mod commands;
 pub(crate) mod invitations;
+mod shelving;
 pub(crate) mod state;
 
 use std::sync::Arc;

@@ -46,16 +46,19 @@ impl Machine {
         if is_full { Err(Rejection::CorrespondenceFull) } else { Ok(()) }
     }
 
-    /// Starts the battle of a new room, without waiting for its players.
-    pub(crate) fn start_correspondence(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
-        let Some(room) = self.rooms.get(id) else { return };
-        let (setup, mode) = (&room.setup, self.rooms.modes.get(&id));
-        let battle = CorrespondenceRow {
+    /// Returns the row of a room that has none yet.
+    pub(super) fn new_correspondence_row(
+        &self,
+        ctx: &ApplyContext<'_>,
+        id: RoomId,
+    ) -> Option<CorrespondenceRow> {
+        let (setup, mode) = (&self.rooms.get(id)?.setup, self.rooms.modes.get(&id));
+        Some(CorrespondenceRow {
             players: setup.player_ids(),
             names: setup.players.each_ref().map(|seat| Arc::clone(&seat.name)),
             rule_set: mode.map_or_else(|| QueueConfig::casual().rule_set, |it| it.rule_set.clone()),
             pack: setup.pack.clone(),
-            started: ctx.wall,
+            started: setup.wall,
             turn: Turn::default(),
             moved_at: ctx.now,
             end: None,
@@ -68,7 +71,12 @@ impl Machine {
             ),
             audience: mode.map(|it| it.audience).unwrap_or_default(),
             news: Added::default(),
-        };
+        })
+    }
+
+    /// Starts the battle of a new room, without waiting for its players.
+    pub(crate) fn start_correspondence(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
+        let Some(battle) = self.new_correspondence_row(ctx, id) else { return };
         CorrespondenceWriter(ctx.records).insert(id, &battle);
         for seat in battle.players.seats() {
             if self.rooms.get(id).is_some_and(|room| room.seat(seat).session.is_away()) {

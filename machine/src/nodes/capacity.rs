@@ -7,7 +7,7 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::applied::Done;
-use crate::battles::input::{Clocks, PackRef};
+use crate::battles::input::Clocks;
 use crate::commands::CommandHandler;
 use crate::ids::{NodeId, RequestId};
 use crate::levels::OWNER_LEVEL;
@@ -57,7 +57,7 @@ impl Machine {
     }
 
     /// Any node can own a scripted battle, so the limits add up. Any other battle runs wherever its players are, so
-    /// it needs most nodes.
+    /// it needs most nodes. The default game stands for all.
     fn has_reached_limits(&self, kind: StartKind) -> bool {
         let (mut nodes, mut full, mut battles, mut limits) = (0, 0, 0, 0_usize);
         for (id, node) in self.nodes.iter().filter(|(id, _)| self.nodes.is_active(*id)) {
@@ -70,8 +70,10 @@ impl Machine {
             (nodes, full) = (nodes + 1, full + usize::from(own >= limit));
             (battles, limits) = (battles + own, limits.saturating_add(limit));
         }
-        match self.active_pack().is_some_and(PackRef::is_scripted) {
-            _ if full == 0 => false,
+        if full == 0 {
+            return false;
+        }
+        match self.game(None).is_ok_and(|game| game.pack.is_scripted()) {
             // The sums also cover a node that never fills up, because it fails and passes its battles on.
             true => battles >= limits,
             false => 2 * full >= nodes,

@@ -3,6 +3,7 @@
 //! A process that lacks the active feature level or pack is rejected (`UnsupportedByNode`), because it could not apply
 //! the Raft log or serve a battle. If no other node is live, no node could serve that pack. The process's first pack
 //! then becomes the active one, so that a changed packs directory does not lock a single node out of its own data.
+//! Once the games have ids, only the node can tell which pack replaces which, so it proposes that itself.
 //!
 //! A node cannot lack a pack that the cluster stores ([`crate::packs`]). Such a pack must instead be complete in the
 //! records, from which nodes read it. The node may still lack its [engine](crate::packs::engines).
@@ -66,6 +67,7 @@ impl CommandHandler for NodeUp {
         let is_only_live_node = machine.nodes.live().all(|(other, _)| other == id);
         if self.level < machine.level
             || (lacks_pack && !is_only_live_node)
+            || machine.has_named_games() && machine.missing_data_pack(id, &self.packs).is_some()
             || machine.missing_engine(ctx.records, &self.packs).is_some()
         {
             return Err(Rejection::UnsupportedByNode);
@@ -227,7 +229,7 @@ impl fmt::Display for ForgetNode {
 
 /// Activates a pack for new battles. Running battles keep theirs, and queued tickets are put on hold until they are
 /// validated again. Rejected if a live node has not announced the pack or, for a pack that the cluster stores, if it is
-/// incomplete or a live node lacks its engine.
+/// incomplete or a live node lacks its engine. [`ChangeGames`](crate::ChangeGames) replaces it once the games have ids.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActivatePack {
     /// The pack to activate.
@@ -247,7 +249,7 @@ impl CommandHandler for ActivatePack {
         } else {
             machine.nodes.live().all(|(_, node)| node.packs.contains(&self.pack))
         };
-        if !is_available {
+        if !is_available || machine.has_named_games() {
             return Err(Rejection::UnsupportedByNode);
         }
         machine.set_active_pack(&self.pack);

@@ -20,10 +20,11 @@ use crate::levels::{DEFAULTS_LEVEL, OWNER_LEVEL};
 use crate::limits::NODES_MAX;
 use crate::rejection::Rejection;
 
-/// All nodes that have announced themselves, and the active pack.
+/// All nodes that have announced themselves.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Nodes {
     by_id: BTreeMap<NodeId, Node>,
+    /// The pack of the only game, until that has its id; see `games/mod.rs`.
     pub(crate) active_pack: Option<PackRef>,
 }
 

@@ -1,4 +1,4 @@
-//! Views of the nodes and of the active pack.
+//! Views of the nodes.
 
 use super::{Node, Nodes, ProcessStatus};
 use crate::battles::input::PackRef;
@@ -64,11 +64,6 @@ impl Machine {
     /// Returns all nodes that have announced themselves.
     pub fn nodes(&self) -> impl Iterator<Item = NodeView<'_>> {
         self.nodes.iter().map(node_view)
-    }
-
-    /// Returns the pack for new battles.
-    pub fn active_pack(&self) -> Option<&PackRef> {
-        self.nodes.active_pack.as_ref()
     }
 }
 

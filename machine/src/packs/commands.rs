@@ -1,4 +1,4 @@
-//! Commands that upload a scripted pack into the records. [`ActivatePack`](crate::ActivatePack) then selects it for new
+//! Commands that upload a scripted pack into the records. [`ChangeGames`](crate::ChangeGames) then selects it for new
 //! battles.
 //!
 //! A pack without assets takes a [`StorePack`] for each part. One with assets takes [`StartUpload`], then [`StoreAssets`]

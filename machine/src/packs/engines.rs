@@ -47,11 +47,11 @@ impl PackRef {
 }
 
 impl Machine {
-    /// Returns the packs that every node must be able to run: the active one, and those of rooms, correspondence
+    /// Returns the packs that every node must be able to run: the active ones, and those of rooms, correspondence
     /// battles and pending reports. A deferred report can wait for a node that has its engine.
     pub fn packs_in_use(&self, records: &dyn Records) -> BTreeSet<PackRef> {
         let mut packs = self.packs_of_pending_reports(records).unwrap_or_default();
-        packs.extend(self.active_pack().cloned());
+        packs.extend(self.games().filter(|game| !game.is_retired).map(|game| game.pack));
         packs.extend(self.rooms().map(|room| room.setup.pack.clone()));
         let stored = PacksView::new(records).list().into_iter();
         packs.extend(stored.filter(|it| it.has_correspondence).map(|it| it.pack));

@@ -1,4 +1,4 @@
-//! Decides when a stored pack can be used for new battles, and which pack is evicted. See [`crate::packs`] for the
+//! Decides which stored pack is evicted. See [`crate::packs`] for the
 //! storage format.
 
 use std::collections::BTreeSet;
@@ -9,7 +9,8 @@ use crate::battles::input::PackRef;
 use crate::clock::LogTime;
 use crate::levels::{ASSETS_LEVEL, DEFERRED_REPORTS_LEVEL, PACKS_LEVEL, SHARED_ASSETS_LEVEL};
 use crate::limits::{
-    PACK_BYTES_MAX, PACK_BYTES_WIDE_MAX, PACKS_PLAYED_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
+    GAMES_MAX, PACK_BYTES_MAX, PACK_BYTES_WIDE_MAX, PACKS_PLAYED_MAX, PACKS_RETAINED_MAX,
+    PACKS_STORED_MAX,
 };
 use crate::records::Records;
 use crate::rejection::Rejection;
@@ -32,12 +33,6 @@ impl Machine {
         if self.level >= ASSETS_LEVEL { PACK_BYTES_WIDE_MAX } else { PACK_BYTES_MAX }
     }
 
-    /// Returns the pack for new battles, if one is available.
-    pub fn playable_pack(&self, records: &dyn Records) -> Option<&PackRef> {
-        let active = self.nodes.active_pack.as_ref();
-        active.filter(|pack| !self.stores_pack(pack) || PacksView::new(records).is_complete(pack))
-    }
-
     /// Returns whether the report of a battle with this pack can be deferred, which retains the pack.
     pub fn can_defer_report(&self, records: &dyn Records, pack: &PackRef) -> bool {
         let view = PacksView::new(records);
@@ -56,6 +51,14 @@ impl Machine {
         if rows.iter().filter(|row| view.has_correspondence(row)).count() >= PACKS_PLAYED_MAX {
             return Err(Rejection::PacksFull);
         }
+        if self.has_named_games() {
+            let of_games = self.packs_of_games();
+            // One deployment may upload a pack for every game before it activates them.
+            let activated = rows.iter().rposition(|row| of_games.contains(&row.pack));
+            let awaiting = activated.map_or(0, |at| at + 1);
+            rows.truncate(awaiting.max(rows.len().saturating_sub(GAMES_MAX)));
+            rows.retain(|row| !of_games.contains(&row.pack));
+        }
         rows.retain(|row| !view.is_retained(row) && !view.has_correspondence(row));
         if rows.len() < PACKS_STORED_MAX {
             return Ok(());
@@ -67,6 +70,12 @@ impl Machine {
         if evictable.is_empty() { Err(Rejection::PacksFull) } else { Ok(()) }
     }
 
+    /// Returns the active and the previous pack of each game that is not retired.
+    pub fn packs_of_games(&self) -> BTreeSet<PackRef> {
+        let offered = self.games().filter(|game| !game.is_retired);
+        offered.flat_map(|game| [Some(game.pack), game.previous]).flatten().collect()
+    }
+
     /// Returns those of these packs that nothing needs, in the order in which they are evicted.
     pub(crate) fn evictable_packs(
         &self,
@@ -74,10 +83,9 @@ impl Machine {
         rows: Vec<PackRow>,
     ) -> Vec<PackRow> {
         let view = PacksView::new(records);
+        let of_games = self.packs_of_games();
         let is_kept = |row: &PackRow| {
-            self.nodes.active_pack.as_ref() == Some(&row.pack)
-                || view.is_retained(row)
-                || view.has_correspondence(row)
+            of_games.contains(&row.pack) || view.is_retained(row) || view.has_correspondence(row)
         };
         let (complete, mut evictable): (Vec<_>, Vec<_>) =
             rows.into_iter().filter(|row| !is_kept(row)).partition(PackRow::is_complete);

@@ -53,6 +53,7 @@ impl CommandHandler for OpenPrivateRoom {
         ctx: &mut ApplyContext<'_>,
     ) -> Result<InPrivateRoom, Rejection> {
         check_config(&self.config)?;
+        machine.check_game(&self.config.rule_set)?;
         let code = machine.open_private_room(ctx, &self.session, self.config.clone())?;
         Ok(InPrivateRoom { code, battle: None })
     }
@@ -319,6 +320,13 @@ impl CommandHandler for ChangePrivateRoom {
         }
         let private_room =
             machine.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotMember)?;
+        if let PrivateRoomChange::Configure { config: PrivateRoomConfig { rule_set, .. }, .. }
+        | PrivateRoomChange::SetRules { rule_set, .. } = change
+            && rule_set.prefix() != private_room.config.rule_set.prefix()
+        {
+            // A room keeps its game.
+            return Err(Rejection::InputInvalid);
+        }
         let code = private_room.code.clone();
         let is_spectator = private_room.spectators.iter().any(|it| it.session == *session);
         if is_spectator && matches!(change, PrivateRoomChange::Play { .. }) {

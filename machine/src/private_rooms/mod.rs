@@ -19,7 +19,7 @@ use crate::battles::input::CodeHash;
 use crate::battles::outcome::{BattleResult, Outcome};
 use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
-use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
+use crate::ids::{GameId, NanoId, PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::levels::{SEATING_LEVEL, TABLES_LEVEL};
 use crate::results::ResultRecord;
 use crate::seats::{Seat, Seats};
@@ -374,6 +374,8 @@ pub enum PrivateRoomNotice {
     Started,
     /// A battle ended.
     BattleEnded(PrivateRoomResult),
+    /// The room's game was retired. [`Self::Closed`] follows.
+    GameRetired,
     /// The room was closed because no member who can play is left.
     Closed,
 }
@@ -383,6 +385,8 @@ pub enum PrivateRoomNotice {
 pub struct PrivateRoomChanged {
     /// The current state, or the last state if the room was closed.
     pub private_room: Arc<PrivateRoom>,
+    /// The room's game.
+    pub game: GameId,
     /// The events that occurred.
     pub events: Vec<PrivateRoomNotice>,
     /// The member who has left or was kicked.
@@ -423,6 +427,7 @@ impl fmt::Display for PrivateRoomNotice {
                 Some(outcome) => write!(f, "fought in {room}: {outcome}"),
                 None => write!(f, "fought in {room}: aborted"),
             },
+            Self::GameRetired => f.write_str("game-retired"),
             Self::Closed => f.write_str("closed"),
         }
     }

@@ -75,7 +75,7 @@ impl CommandHandler for StartCheckedPrivateRoom {
         if self.others.iter().any(|other| other.team.len() > TEAM_BYTES_MAX) {
             return Err(Rejection::TeamTooLarge);
         }
-        if machine.active_pack() != Some(&self.pack) {
+        if !machine.is_active_pack(&self.start.rule_set, &self.pack) {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
         self.start.start(machine, ctx, |member: &Member, stored| {
@@ -200,7 +200,7 @@ impl StartPrivateRoom {
         room: &PrivateRoom,
         seats: &Seats<PlannedSeat>,
     ) -> Result<RoomId, Rejection> {
-        let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
+        let pack = machine.playable_pack(ctx.records, &self.rule_set).ok_or(Rejection::NoPack)?;
         let RoomRules { battles_at_once, lists_report } = *self.rules;
         let mut rule_set = QueueConfig {
             rule_set: self.rule_set.clone(),

@@ -267,7 +267,8 @@ impl Machine {
         self.due.add(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));
         let private_room = Arc::new(private_room);
         self.private_rooms.by_code.insert(code.clone(), Arc::clone(&private_room));
-        Ok(Some(PrivateRoomChanged { private_room, events, former_member }))
+        let game = self.game_id(Some(&private_room.config.rule_set));
+        Ok(Some(PrivateRoomChanged { private_room, game, events, former_member }))
     }
 
     /// Removes a member who leaves or is kicked by the host.
@@ -339,7 +340,25 @@ impl Machine {
                 self.edit_private_room(ctx, code, None, |_| Ok(EditResult::Changed(Vec::new())));
             return;
         }
-        let closed = |_: &mut PrivateRoom| Ok(EditResult::Changed(vec![PrivateRoomNotice::Closed]));
+        self.close_private_room(ctx, code, vec![PrivateRoomNotice::Closed]);
+    }
+
+    pub(crate) fn close_room_of_retired_game(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        code: &PrivateRoomCode,
+    ) {
+        let events = vec![PrivateRoomNotice::GameRetired, PrivateRoomNotice::Closed];
+        self.close_private_room(ctx, code, events);
+    }
+
+    fn close_private_room(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        code: &PrivateRoomCode,
+        events: Vec<PrivateRoomNotice>,
+    ) {
+        let closed = |_: &mut PrivateRoom| Ok(EditResult::Changed(events));
         // Cannot fail: removing a private room also cancels its expiry.
         let _ = self.change_private_room(ctx, code, None, closed);
         self.remove_private_room(ctx, code);

@@ -18,7 +18,8 @@ use crate::applied::Done;
 use crate::battles::input::{Clocks, PackRef};
 use crate::commands::CommandHandler;
 use crate::effect::Effect;
-use crate::ids::SessionKey;
+use crate::games::Game;
+use crate::ids::{RuleSetId, SessionKey};
 use crate::levels::{CHECKS_LEVEL, PRESENCE_LEVEL};
 use crate::limits::{REJECTION_BYTES_MAX, TEAM_BYTES_MAX};
 use crate::ratings::Rating;
@@ -71,24 +72,33 @@ impl TicketChecks {
 }
 
 impl Machine {
-    /// Sets the pack for new battles. If it differs from the previous one, puts all tickets on hold.
+    /// Sets the pack of the only game. If it differs from the previous one, puts all tickets on hold.
     pub(crate) fn set_active_pack(&mut self, pack: &PackRef) {
         let before = self.nodes.active_pack.replace(pack.clone());
         if self.level < CHECKS_LEVEL || before.as_ref() == Some(pack) {
             return;
         }
         let can_resume = self.level >= PRESENCE_LEVEL;
-        self.hold_tickets(|ticket| can_resume || ticket.suspended.is_none());
+        self.hold_tickets(|ticket, _| can_resume || ticket.suspended.is_none());
     }
 
     /// Excludes the matching tickets from pairing until they are validated again.
-    pub(crate) fn hold_tickets(&mut self, matches: impl Fn(&Ticket) -> bool) {
-        let waiting = self.queue.iter().filter(|(_, ticket)| matches(ticket));
+    pub(crate) fn hold_tickets(&mut self, matches: impl Fn(&Ticket, Option<&RuleSetId>) -> bool) {
+        let waiting = self.queue.iter().filter(|(key, it)| matches(it, self.ticket_rule_set(key)));
         let tickets: Vec<_> = waiting.map(|(session, it)| (session.clone(), it.position)).collect();
         for (session, position) in tickets {
             self.queue.checks.held.insert(position);
             self.refresh_ticket(&session);
         }
+    }
+
+    pub(crate) fn ticket_rule_set(&self, session: &SessionKey) -> Option<&RuleSetId> {
+        self.queue.by_rule_set.get(session).map(|entry| &entry.config.rule_set)
+    }
+
+    /// Returns the game of a session's ticket, even if it is retired.
+    pub fn ticket_game(&self, session: &SessionKey) -> Option<Game> {
+        self.game_of(self.ticket_rule_set(session)?)
     }
 
     /// Returns the rule set that this session's client requested. If the join did not record it, it is inferred from
@@ -97,7 +107,7 @@ impl Machine {
         if let Some(choice) = self.queue.checks.choices.get(session) {
             return choice.clone();
         }
-        match self.queue.by_rule_set.get(session).map(|entry| &entry.config.rule_set) {
+        match self.ticket_rule_set(session) {
             Some(id) if *id != QueueConfig::casual().rule_set => RuleSetChoice::Named(id.clone()),
             _ => RuleSetChoice::Legacy,
         }
@@ -105,7 +115,7 @@ impl Machine {
 }
 
 /// Readmits or drops a ticket that is on hold. Does nothing if the ticket has been replaced, or the pack is no longer
-/// active.
+/// its game's. A ticket keeps its game, and that of a retired game can only be dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecheckTicket {
     /// The ticket's session.
@@ -162,9 +172,15 @@ impl CommandHandler for RecheckTicket {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let Self { session, position, pack, result } = self;
+        let is_checked = match (machine.ticket_game(session), result) {
+            (Some(game), Ok(Readmission { queue, .. })) => {
+                game.pack == *pack && !game.is_retired && game.owns(&queue.rule_set)
+            }
+            (game, result) => result.is_err() && game.is_none_or(|game| game.pack == *pack),
+        };
         let is_current = machine.queue.at_position(*position) == Some(session)
             && machine.queue.checks.is_held(*position)
-            && machine.active_pack() == Some(pack);
+            && is_checked;
         if !is_current {
             return Ok(Done);
         }

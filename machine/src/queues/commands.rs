@@ -86,7 +86,7 @@ impl CommandHandler for JoinChecked {
         let queued = self.join.add_to_queue(machine, ctx, &self.queue, known, rematch)?;
         let session = &self.join.session;
         if let Some(position) = machine.queue.get(session).map(|ticket| ticket.position) {
-            let is_held = machine.active_pack() != Some(&self.pack);
+            let is_held = !machine.is_active_pack(&self.queue.rule_set, &self.pack);
             machine.queue.checks.put(session, position, self.choice.clone(), is_held);
             machine.refresh_ticket(session);
         }
@@ -127,7 +127,8 @@ impl JoinQueue {
         // Any socket of the session may join, because older ones stay connected alongside the newest (docs/protocol
         // §3.8).
         let opened = machine.sessions.get(&self.session).ok_or(Rejection::NotConnected)?.opened;
-        if machine.playable_pack(ctx.records).is_none() {
+        machine.check_game(&queue.rule_set)?;
+        if machine.playable_pack(ctx.records, &queue.rule_set).is_none() {
             return Err(Rejection::NoPack);
         }
         if self.team.len() > TEAM_BYTES_MAX {

@@ -13,6 +13,7 @@ use super::{Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult};
 use crate::battles::input::PackRef;
 use crate::clock::LogTime;
 use crate::effect::Effect;
+use crate::games::Game;
 use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::levels::QUEUES_LEVEL;
 use crate::limits::{REMATCH_MS, SEATS_MAX};
@@ -215,12 +216,14 @@ impl Machine {
     pub(super) fn pair_by_rule_set(&mut self, ctx: &mut ApplyContext<'_>) {
         while self.queue.by_rule_set.is_due(ctx.now)
             && self.check_capacity(StartKind::Queued).is_ok()
-            && let Some(pack) = self.playable_pack(ctx.records).cloned()
+            && !self.awaits_pack(ctx.records)
             && let Some(position) = self.queue.by_rule_set.take_due()
         {
             let Some(session) = self.queue.at_position(position).cloned() else { continue };
             let found = self.find_players(ctx.records, &session, position);
-            if found.can_start {
+            if found.can_start
+                && let Some(Game { pack, .. }) = self.ticket_game(&session)
+            {
                 let sessions = found.positions.iter().filter_map(|it| self.queue.at_position(*it));
                 self.start_tickets(ctx, Origin::Queue, pack, sessions.cloned().collect());
                 continue;

@@ -186,7 +186,7 @@ impl Machine {
             WaitReason::Suspended
         } else if let Some(room) = self.blocking_battle(session, queue).filter(|_| !is_pairable) {
             WaitReason::InBattle(room)
-        } else if self.playable_pack(records).is_none()
+        } else if self.playable_pack(records, &queue.rule_set).is_none()
             || self.queue.checks.is_held(ticket.position)
         {
             WaitReason::NoPack

@@ -183,10 +183,11 @@ impl Machine {
     pub(crate) fn open_rematches(&mut self, ctx: &mut ApplyContext<'_>) {
         while !self.queue.offers.complete.is_empty()
             && self.check_capacity(StartKind::Queued).is_ok()
-            && let Some(pack) = self.playable_pack(ctx.records).cloned()
+            && !self.awaits_pack(ctx.records)
             && let Some(of) = self.queue.offers.complete.remove_min()
         {
             let Some((rematch, sessions)) = self.complete_offer(of) else { continue };
+            let Some(pack) = self.playable_pack(ctx.records, &rematch.rule_set) else { continue };
             sessions.iter().for_each(|it| self.last_opponents.close_rematch(it.player, of));
             let options = rematch.options_for(&pack);
             let Some(mut plan) = self.take_tickets(ctx, Origin::Rematch, pack, sessions) else {

@@ -16,7 +16,8 @@ impl Machine {
     pub(crate) fn pair_single_queue(&mut self, ctx: &mut ApplyContext<'_>) {
         while self.rooms.len() < ROOMS_MAX
             && let Some(pair) = self.oldest_pair()
-            && let Some(pack) = self.playable_pack(ctx.records).cloned()
+            && !self.awaits_pack(ctx.records)
+            && let Some(pack) = self.nodes.active_pack.clone()
         {
             self.start_tickets(ctx, Origin::Queue, pack, pair);
         }

@@ -36,7 +36,7 @@ impl Machine {
     /// Starts the timeout of the members who disconnected below [`PRESENCE_LEVEL`]. Tickets that were suspended then
     /// may predate the active pack, so they are held.
     fn migrate_to_absences(&mut self, now: LogTime) {
-        self.hold_tickets(|ticket| ticket.suspended.is_some());
+        self.hold_tickets(|ticket, _| ticket.suspended.is_some());
         let members = self.private_rooms.iter().flat_map(|private_room| private_room.members());
         let absent = members.filter(|member| !member.is_connected());
         for key in absent.map(|member| member.session.clone()).collect::<Vec<_>>() {

@@ -135,7 +135,7 @@ impl ReportRow {
 /// Details of an ended battle for which [`ReportRow`] has no field. Stored from feature level 7 on, unless empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportDetails {
-    /// The rule set of a scripted battle, which its rules need for a replay.
+    /// The rule set of a scripted battle, which its rules need for a replay, and of any battle outside the first game.
     pub rule_set: Option<RuleSetId>,
     /// Whether the loser disconnected and did not return. The outcome records this as a surrender.
     pub disconnected: bool,

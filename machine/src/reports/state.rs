@@ -65,6 +65,14 @@ impl Machine {
         } else if count < REPORTS_MAX || writer.delete_oldest(|_| true) == DeleteOutcome::Deleted {
             writer.insert(row);
         }
+        // However the battle ends, this tells its game.
+        if let Some(mode) = self.rooms.modes.get(&room).filter(|it| it.rule_set.prefix().is_some())
+            && let Some(report) = ctx.records.report_number(ReportId::for_room(room))
+        {
+            let details =
+                ReportDetails { rule_set: Some(mode.rule_set.clone()), ..ReportDetails::default() };
+            ReportsWriter(ctx.records).put_details(report, &details);
+        }
     }
 
     /// Stores the reason for a battle's end in its report, if it has one.
@@ -106,7 +114,9 @@ impl Machine {
             if let Some(room) = self.rooms.get(id) {
                 coordinator = room.coordinator;
                 if self.level >= SCRIPTED_LEVEL {
-                    let mode = self.rooms.modes.get(&id).filter(|_| room.setup.pack.is_scripted());
+                    let mode = self.rooms.modes.get(&id).filter(|mode| {
+                        room.setup.pack.is_scripted() || mode.rule_set.prefix().is_some()
+                    });
                     let details = ReportDetails {
                         rule_set: mode.map(|mode| mode.rule_set.clone()),
                         disconnected: outcome.is_disconnect(&room.inputs),

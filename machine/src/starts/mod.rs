@@ -148,7 +148,9 @@ impl Machine {
             return id;
         }
         self.due.add(ctx.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
-        self.open_report(ctx, id, &setup);
+        if !setup.reports_at_end() {
+            self.open_report(ctx, id, &setup);
+        }
         for (seat, session) in keys.seats().zip(keys).filter(|_| is_matched) {
             let opponent = &setup.players[setup.players.after(seat)];
             ctx.emit(Effect::MatchFound {

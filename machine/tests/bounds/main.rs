@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod assets;
+mod games;
 mod logins;
 mod matchmaking;
 mod sessions;

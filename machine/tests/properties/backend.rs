@@ -75,7 +75,9 @@ fn battle_is_as_requested(
 ) -> CheckResult {
     let room = machine.room(id).unwrap();
     let (setup, mode, queue) = (room.setup, room.mode.unwrap(), &start.queue);
-    prop_assert!(setup.pack == start.pack && machine.active_pack() == Some(&start.pack));
+    prop_assert!(
+        setup.pack == start.pack && machine.game_of(&queue.rule_set).unwrap().pack == start.pack
+    );
     prop_assert!(setup.clocks == start.clocks && *setup.options == start.options);
     prop_assert!(mode.rule_set == queue.rule_set && mode.rating == queue.rating);
     prop_assert!(*mode.sides == queue.seating.sides);

@@ -11,7 +11,8 @@ use serverv2_machine::{
 use crate::invariants::{self, Handling};
 use crate::log::State;
 use crate::{
-    CheckResult, backend, codes, erasures, model, packs, private_rooms, queues, reports, steps,
+    CheckResult, backend, codes, erasures, games, model, packs, private_rooms, queues, reports,
+    steps,
 };
 
 #[derive(Default)]
@@ -24,6 +25,7 @@ pub(crate) struct Checks {
     effects: model::EffectModel,
     backend: backend::BackendModel,
     codes: codes::CodeModel,
+    games: games::GameModel,
     packs: packs::PackModel,
     private_rooms: private_rooms::PrivateRoomModel,
     queues: queues::QueueModel,
@@ -73,6 +75,7 @@ impl Checks {
             self.reports.compare(machine, records)?;
             invariants::snapshot_restores_equal_state(machine)?;
         }
+        self.games.check(before, command, applied, state)?;
         self.packs.compare(machine, records)?;
         self.queues.observe(applied, machine, records)?;
         self.queues.compare(machine, records)?;

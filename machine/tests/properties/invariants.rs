@@ -14,7 +14,7 @@ use serverv2_machine::limits::{
 };
 use serverv2_machine::{
     Applied, BansView, CorrespondenceView, Effect, ErasuresView, Input, Machine, MemoryRecords,
-    PacksView, Pairing, PlayerId, Records, SessionKey, Snapshot, TicketView, WaitReason, WallTime,
+    Pairing, PlayerId, Records, SessionKey, Snapshot, TicketView, WaitReason, WallTime,
     WebhooksView,
 };
 
@@ -148,8 +148,8 @@ pub(crate) fn no_pairable_tickets_remain(
     if machine.level() >= 5 {
         return no_ticket_has_available_opponent(machine, records, handling);
     }
-    let active = machine.active_pack().filter(|pack| machine.level() >= 4 && pack.is_scripted());
-    if active.is_some_and(|pack| !PacksView::new(records).is_complete(pack)) {
+    let active = machine.game(None).ok().filter(|_| machine.level() >= 4);
+    if active.is_some_and(|game| !game.is_playable(records)) {
         return Ok(());
     }
     let pairable: BTreeSet<PlayerId> = machine

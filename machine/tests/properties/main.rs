@@ -10,6 +10,7 @@ mod checks;
 mod codes;
 mod damage;
 mod erasures;
+mod games;
 mod invariants;
 mod log;
 mod model;
@@ -96,7 +97,7 @@ fn replay_is_equal(log: &Log, random: &Random) -> CheckResult {
 /// Asserts that each command is accepted in some log, and that battles of all kinds start.
 fn assert_complete(logs: &[Vec<Entry>]) {
     let mut missing: BTreeSet<_> =
-        names().chain(["sides", "options", "raise"]).map(String::from).collect();
+        names().chain(["sides", "options", "raise", "second game"]).map(String::from).collect();
     missing.extend((1..=SEATS_MAX).map(|it| format!("{it} seats")));
     missing.extend((FIRST_LEVEL..=LATEST_LEVEL).map(|it| format!("level {it}")));
     for log in logs {
@@ -113,6 +114,7 @@ fn assert_complete(logs: &[Vec<Entry>]) {
             for effect in replies.iter().flat_map(|it| &it.effects) {
                 let Effect::RoomOpened { room, setup, .. } = effect else { continue };
                 note(&format!("{} seats", setup.players.count()), true);
+                note("second game", machine.room_game(*room) != machine.first_game());
                 note("options", setup.options.is_some());
                 note(
                     "sides",

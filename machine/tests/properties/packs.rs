@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use serverv2_machine::limits::PACKS_STORED_MAX;
+use serverv2_machine::limits::{GAMES_MAX, PACKS_STORED_MAX};
 use serverv2_machine::{Machine, MemoryRecords, PackRef, PacksView};
 
 use crate::{CheckResult, count_records};
@@ -23,11 +23,12 @@ impl PackModel {
         let count = |tag: u8| count_records(records, tag);
         // Packs of reports and correspondence battles are beyond the limit, and stay until a new pack needs the room.
         let held = count(b'K') + packs.iter().filter(|it| it.has_correspondence).count();
-        prop_assert!(packs.len() <= self.stored.max(PACKS_STORED_MAX + held));
+        let for_games = if machine.has_named_games() { 3 * GAMES_MAX } else { 0 };
+        prop_assert!(packs.len() <= self.stored.max(PACKS_STORED_MAX + held + for_games));
         self.stored = packs.len();
         let complete = packs.iter().filter(|it| it.complete).map(|it| it.pack.clone()).collect();
         for evicted in self.complete.difference(&complete) {
-            prop_assert!(machine.active_pack() != Some(evicted), "the active pack was evicted");
+            prop_assert!(!machine.packs_of_games().contains(evicted), "a game's pack was evicted");
             prop_assert!(
                 machine.rooms().all(|room| room.setup.pack != *evicted),
                 "a pack that a room uses was evicted"

@@ -157,7 +157,7 @@ impl QueueModel {
         players: &[PlayerId],
         mode: &BattleMode,
     ) -> CheckResult {
-        if mode.rule_set.as_str() == "ranked" {
+        if mode.rule_set.name() == "ranked" {
             let live = self.live.iter().filter(|(room, _)| !self.games.contains(room));
             let mut playing = live.flat_map(|(room, (players, _))| {
                 players.iter().filter(|it| !self.left.contains(&(*room, **it)))

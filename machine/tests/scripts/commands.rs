@@ -17,6 +17,7 @@ use serverv2_machine::{
     TickBattle, TokenLifetimes, WallTime,
 };
 
+use crate::games::{change_games, offer_games};
 use crate::packs::{pack, store_pack};
 use crate::world::{ScriptError, World, node_id, number, positional};
 
@@ -40,6 +41,8 @@ impl World {
                     .into()
             }
             "activate" => ActivatePack { pack: pack(positional(args)?) }.into(),
+            "offer-games" => offer_games(args)?,
+            "change-games" => change_games(args)?,
             "engines" => {
                 SetEngines { engines: args.next_pos().map(pack).into_iter().collect() }.into()
             }

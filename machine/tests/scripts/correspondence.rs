@@ -77,7 +77,7 @@ impl World {
             (None, Some(_)) => WantedOpponent::Invited,
             (None, None) => WantedOpponent::Anyone,
         };
-        let pack = self.machine.active_pack().ok_or("no pack is active")?.clone();
+        let pack = self.machine.game_of(&queue.rule_set).ok_or("no pack is active")?.pack;
         let choice = RuleSetChoice::Named(queue.rule_set.clone());
         let join = JoinQueue { session, socket: "any".parse()?, team: "[]".into(), clocks: CLOCKS };
         let request = JoinChecked { join, queue, known: None, pack, choice, rematch_of };

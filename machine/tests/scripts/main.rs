@@ -12,6 +12,7 @@
 //! * Rooms are r1, r2, … in creation order, and private rooms are p1, p2, ….
 //! * Tokens are t1, t2, … in order of issue, with the access token of a pair first.
 //! * Packs are named by a word. Names of scripted packs start with `own-`.
+//! * `go/ranked` is the rule set `ranked` of the game `go`. Those of the first game have no prefix.
 //! * The output of a join or a start omits the default queue and the pack `starter`.
 //! * A prefix such as `n2:` names the proposing node; the default is n1.
 //! * `(start ann bob)` starts n1 and n2 with the pack `starter` and connects these players to n1,
@@ -40,6 +41,7 @@ mod codes;
 mod commands;
 mod correspondence;
 mod external;
+mod games;
 mod matchmaking;
 mod packs;
 mod reports;
@@ -61,7 +63,7 @@ macro_rules! areas {
     )*};
 }
 
-areas! { absences bans checks codes correspondence erasing queues nodes external packs private_rooms players ratings rematches replay reports results seats sessions matchmaking rooms battles dedup snapshot tokens witnesses }
+areas! { absences bans checks codes correspondence erasing queues nodes external games packs private_rooms players ratings rematches replay reports results seats sessions matchmaking rooms battles dedup snapshot tokens witnesses }
 
 fn run_area(area: &str) {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);

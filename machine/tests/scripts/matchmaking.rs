@@ -22,6 +22,8 @@ use crate::world::{ScriptError, World, number, positional};
 const CLOCKS: Clocks = Clocks::live(30, 900, 10_000);
 
 pub(crate) fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
+    let rule_set = RuleSetId::from_stored(name)?;
+    let name = rule_set.name();
     let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
     let (pairing, battles_at_once) = match name {
         "casual" | "table" | "pairs" => (Pairing::FirstCome, 0),
@@ -42,7 +44,7 @@ pub(crate) fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
         "pairs" => seating(4, vec![vec![Seat::A, Seat::C], vec![Seat::B, Seat::D]]),
         _ => Seating::default(),
     });
-    Ok(QueueConfig { rule_set: name.parse()?, pairing, rating, battles_at_once, seating })
+    Ok(QueueConfig { rule_set, pairing, rating, battles_at_once, seating })
 }
 
 /// Reads `seats=MIN-MAX` or `seats=COUNT`.
@@ -150,7 +152,7 @@ impl World {
         let known = args.take_key("known").map(number::<u32>).transpose()?;
         let known = known.map(|value| Rating { value, wins: 40, ..Rating::new(WallTime(1)) });
         let rematch_of = Added(args.take_key("rematch").map(|it| self.room(it)).transpose()?);
-        let pack = self.validated_against(args);
+        let pack = self.validated_against(&queue.rule_set, args);
         let unchecked =
             JoinRuleSetQueue { join: join.clone(), queue: queue.clone(), known: known.clone() };
         let checked = JoinChecked { join: join.clone(), queue, known, pack, choice, rematch_of };
@@ -159,8 +161,9 @@ impl World {
         Ok(commands.find(is_known).unwrap_or_else(|| join.into()))
     }
 
-    fn validated_against(&self, args: &mut ArgumentConsumer<'_>) -> PackRef {
-        let active = || self.machine.active_pack().cloned().unwrap_or_else(|| pack("starter"));
+    fn validated_against(&self, rule_set: &RuleSetId, args: &mut ArgumentConsumer<'_>) -> PackRef {
+        let active =
+            || self.machine.game_of(rule_set).map_or_else(|| pack("starter"), |it| it.pack);
         args.take_key("for").map_or_else(active, pack)
     }
 
@@ -182,36 +185,35 @@ impl World {
         let start = StartPrivateRoom {
             session,
             team: args.take_key("team").map(Into::into),
-            rule_set: args.take_key("rules").unwrap_or("casual").parse()?,
+            rule_set: RuleSetId::from_stored(args.take_key("rules").unwrap_or("casual"))?,
             clocks: CLOCKS,
             rules: Added::default(),
             terms: terms(args)?,
         };
-        Ok(StartCheckedPrivateRoom { start, pack: self.validated_against(args), others }.into())
+        let pack = self.validated_against(&start.rule_set, args);
+        Ok(StartCheckedPrivateRoom { start, pack, others }.into())
     }
 
     fn private_room_change(
         &mut self,
         args: &mut ArgumentConsumer<'_>,
     ) -> Result<PrivateRoomChange, ScriptError> {
-        let rule_set = args.take_key("rules").unwrap_or("casual").to_owned();
+        let rule_set = RuleSetId::from_stored(args.take_key("rules").unwrap_or("casual"))?;
         Ok(match positional(args)? {
             "leave" => PrivateRoomChange::Leave,
-            "ready" => {
-                PrivateRoomChange::GetReady { team: Some("[]".into()), rule_set: rule_set.parse()? }
-            }
-            "unready" => PrivateRoomChange::GetReady { team: None, rule_set: rule_set.parse()? },
+            "ready" => PrivateRoomChange::GetReady { team: Some("[]".into()), rule_set },
+            "unready" => PrivateRoomChange::GetReady { team: None, rule_set },
             "watch" => PrivateRoomChange::Watch,
             "play" => PrivateRoomChange::Play { team: "[]".into() },
             "return" => PrivateRoomChange::Return,
             "rules" => PrivateRoomChange::SetRules {
-                rule_set: positional(args)?.parse()?,
+                rule_set: RuleSetId::from_stored(positional(args)?)?,
                 terms: terms(args)?,
             },
             "host" => PrivateRoomChange::TransferHost { to: self.player(positional(args)?) },
             "kick" => PrivateRoomChange::Kick { player: self.player(positional(args)?) },
             "configure" => {
-                let config = PrivateRoomConfig { rule_set: rule_set.parse()?, ..config(args)? };
+                let config = PrivateRoomConfig { rule_set, ..config(args)? };
                 PrivateRoomChange::Configure { config, again: true }
             }
             other => return Err(format!("unknown change {other}").into()),
@@ -287,7 +289,7 @@ impl World {
 
 fn config(args: &mut ArgumentConsumer<'_>) -> Result<PrivateRoomConfig, ScriptError> {
     Ok(PrivateRoomConfig {
-        rule_set: args.take_key("rules").unwrap_or("casual").parse()?,
+        rule_set: RuleSetId::from_stored(args.take_key("rules").unwrap_or("casual"))?,
         is_private: false,
         password: args
             .take_key("password")

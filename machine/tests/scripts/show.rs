@@ -37,12 +37,13 @@ impl World {
                     writeln!(out, "{token} until {until}")?;
                 }
             }
+            "offered" => self.show_games(&mut out)?,
             "nodes" => {
                 for node in self.machine.nodes() {
                     let state = if node.live { "live" } else { "gone" };
                     writeln!(out, "{}.{} {state}", node.id, node.incarnation.0)?;
                 }
-                let pack = self.machine.active_pack().map(ToString::to_string);
+                let pack = self.machine.game(None).ok().map(|game| game.pack.to_string());
                 let pack = pack.unwrap_or_else(|| "none".into());
                 writeln!(out, "pack {pack} level {}", self.machine.level())?;
             }

@@ -9,4 +9,5 @@ mod golden;
 mod hex;
 mod rooms;
 mod starts;
+mod waiting;
 mod world;

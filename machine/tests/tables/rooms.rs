@@ -89,10 +89,11 @@ fn seat_outlives_its_connection_until_everybody_has_left() {
 }
 
 #[test]
-fn seat_is_lost_after_the_rule_sets_own_period_or_if_no_clock_runs() {
+fn seat_is_lost_after_the_rule_sets_own_period_or_without_clocks_at_level_14() {
     let own = Clocks { grace: Added(Grace::Seconds(300)), ..LIVE };
-    for (clocks, ms) in [(own, 300_000), (Clocks { turn_s: 0, ..BY_CLOCK }, TABLE_ABSENCE_MS)] {
-        let mut world = table(3, Sides::default());
+    let none = Clocks { turn_s: 0, ..BY_CLOCK };
+    for (level, clocks, ms) in [(LATEST_LEVEL, own, 300_000), (14, none, TABLE_ABSENCE_MS)] {
+        let mut world = table_in(World::at_level(level), 3, Sides::default());
         play(&mut world, clocks);
         world.disconnect(1);
         world.wait(ms - 1);

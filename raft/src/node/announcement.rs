@@ -60,6 +60,7 @@ impl RaftNode {
         self.submit_with_retry(config.node_up().into())
             .await
             .map_err(|error| self.explain_rejection(error, config))?;
+        self.is_in_new_cluster.store(is_new, Ordering::Release);
         self.is_founder
             .store(is_new && self.shared_state.level() < SERVED_LEVEL_MIN, Ordering::Release);
         if let Some(pack) = self.first_pack(&config.packs).await {
@@ -86,7 +87,7 @@ impl RaftNode {
     }
 
     fn has_pack(&self) -> bool {
-        self.read(|machine, _| machine.active_pack().is_some()).value
+        self.read(|machine, _| machine.game(None).is_ok()).value
     }
 
     /// Chooses the pack for a cluster that has none: the first of `packs` that all its nodes have. Some nodes may run
@@ -111,8 +112,12 @@ impl RaftNode {
     /// Replaces a rejection with a more specific error, if the replicated state shows what this node lacks.
     fn explain_rejection(&self, error: StartError, config: &NodeConfig) -> StartError {
         let StartError::Rejected(Rejection::UnsupportedByNode) = error else { return error };
-        let (level, active) =
-            self.read(|machine, _| (machine.level(), machine.active_pack().cloned())).value;
+        let read = self.read(|machine, _| {
+            let default = || machine.game(None).ok().map(|game| game.pack);
+            let missing = machine.missing_data_pack(config.node, &config.packs);
+            (machine.level(), missing.or_else(default))
+        });
+        let (level, active) = read.value;
         let own = config.packs.clone();
         let missing = self.read(|machine, records| {
             let engine = machine.missing_engine(records, &config.engines)?;

@@ -20,7 +20,8 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use serverv2_machine::limits::NODES_MAX;
 use serverv2_machine::{
-    ActivatePack, ForgetNode, NodeId, PackRef, RaiseLevel, Rejection, SERVED_LEVEL_MIN,
+    ActivatePack, ChangeGames, ForgetNode, GameChange, NodeId, PackRef, RaiseLevel, Rejection,
+    SERVED_LEVEL_MIN,
 };
 use tokio::time::sleep;
 
@@ -99,6 +100,11 @@ pub enum UpgradeError {
          NODEJS_PATHS. `serverv2 cluster engines` shows what each node has"
     )]
     EngineMissing(NodeId, std::sync::Arc<str>),
+    /// The feature level has only one game.
+    #[error(
+        "the cluster has a single game until it is upgraded: run `serverv2 cluster upgrade` first"
+    )]
+    OneGame,
     /// The proposal failed.
     #[error(transparent)]
     Propose(#[from] ProposeError),
@@ -182,8 +188,35 @@ impl RaftNode {
         Ok(active_level)
     }
 
-    /// Makes this pack the one used for new battles.
+    /// Makes this the pack of the only game.
     pub(crate) async fn activate_pack(&self, pack: PackRef) -> Result<(), UpgradeError> {
+        self.check_members_have(&pack)?;
+        self.propose(ActivatePack { pack: pack.clone() }, None).await?;
+        tracing::info!(%pack, "activated a pack");
+        Ok(())
+    }
+
+    pub(crate) async fn change_games(&self, command: ChangeGames) -> Result<(), UpgradeError> {
+        for change in &command.changes {
+            if let GameChange::Activate { pack, .. } = change {
+                self.check_members_have(pack)?;
+            }
+        }
+        self.propose(command.clone(), None).await?;
+        for change in command.changes {
+            match change {
+                GameChange::Activate { game, pack } => {
+                    tracing::info!(%game, %pack, "activated a pack");
+                }
+                GameChange::Retire(game) => tracing::info!(%game, "retired a game"),
+                GameChange::MakeDefault(game) => tracing::info!(%game, "chose the default game"),
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that every member can run a pack. The state machine knows only the live ones.
+    fn check_members_have(&self, pack: &PackRef) -> Result<(), UpgradeError> {
         // Nodes load scripted rules from the Raft log, so only an installed engine can be missing.
         let error = if pack.is_scripted() && !pack.needs_nodejs() {
             None
@@ -197,18 +230,13 @@ impl RaftNode {
                 Some(node) if !pack.has_engine_in(node.packs) => {
                     Some(UpgradeError::EngineMissing(id, pack.engine.clone()))
                 }
-                Some(node) if !pack.is_scripted() && !node.packs.contains(&pack) => {
+                Some(node) if !pack.is_scripted() && !node.packs.contains(pack) => {
                     Some(UpgradeError::PackMissing(id))
                 }
                 Some(_) => None,
             })
         };
-        if let Some(error) = error {
-            return Err(error);
-        }
-        self.propose(ActivatePack { pack: pack.clone() }, None).await?;
-        tracing::info!(%pack, "activated a pack");
-        Ok(())
+        error.map_or(Ok(()), Err)
     }
 }
 

@@ -366,6 +366,6 @@ async fn new_cluster_activates_a_pack_that_all_nodes_have() {
     let newest = PackRef { engine: "builtin/newest".into(), digest: Digest([8; 32]) };
     cluster.configs[0].packs.insert(0, newest);
     cluster.start_all([0, 1, 2]).await;
-    let active = cluster.node(0).read(|machine, _| machine.active_pack().cloned()).value;
+    let active = cluster.node(0).read(|machine, _| machine.game(None).ok().map(|it| it.pack)).value;
     assert_eq!(active.as_ref(), cluster.configs[1].packs.first());
 }

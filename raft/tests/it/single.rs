@@ -33,7 +33,7 @@ async fn first_pack_is_active_after_startup() {
     let dir = tempfile::tempdir().unwrap();
     let config = config(dir.path());
     let (cluster, _feed) = start(&config).await;
-    let active = cluster.read(|machine, _| machine.active_pack().cloned()).value;
+    let active = cluster.read(|machine, _| machine.game(None).ok().map(|it| it.pack)).value;
     assert_eq!(active.as_ref(), config.packs.first());
 }
 
