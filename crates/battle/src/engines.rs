@@ -1,15 +1,16 @@
 //! Registry of this node's battle engines, one for each loaded pack.
 //!
 //! The starter pack is always available. `PACKS_DIR` adds an engine for each subdirectory that has a `pack.json`, in
-//! name order. A new cluster starts with the first of them. Scripted rules are also stored in the Raft log
+//! name order. A new cluster offers them as its games. Scripted rules are also stored in the Raft log
 //! ([`Engines::fetch_from`]), and a node that lacks them loads them from there when a battle first needs them.
 
+mod games;
 mod scripted;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
 use serverv2_machine::PackRef;
@@ -40,8 +41,8 @@ pub struct Engines {
     scripted: Arc<Mutex<BTreeMap<PackRef, LoadedRules>>>,
     /// The scripted packs that this node can upload.
     local: Arc<Mutex<BTreeMap<PackRef, LocalPack>>>,
-    /// Held while loading scripted rules.
-    loading: Arc<Mutex<()>>,
+    /// The locks that are held while scripted rules load, one for each pack.
+    loading: Arc<Mutex<BTreeMap<PackRef, Weak<Mutex<()>>>>>,
     fetch: Arc<OnceLock<FetchRules>>,
     /// Directory for recordings of battles whose rules failed on this node.
     failures_dir: Arc<OnceLock<PathBuf>>,
@@ -154,9 +155,12 @@ impl Engines {
                         Err(error) => return Err(error.into()),
                     };
                     if !engines.ids.iter().any(|(_, existing)| *existing == reference) {
-                        engines.ids.push((id, reference.clone()));
                         engines.local.lock().insert(reference.clone(), local);
-                        known.push((AnnouncePriority::AllClusters, reference));
+                        known.push((AnnouncePriority::AllClusters, reference.clone()));
+                    }
+                    // Two games may have the same rules.
+                    if !engines.ids.contains(&(id.clone(), reference.clone())) {
+                        engines.ids.push((id, reference));
                     }
                     continue;
                 }

@@ -179,7 +179,7 @@ impl Replica {
         engine: &dyn BattleEngine,
     ) -> Result<Self, SetupError> {
         let mut battle = engine.init(&setup)?;
-        let rule_set = engine.rule_sets().get_or_default(rule_set.map(RuleSetId::as_str));
+        let rule_set = engine.rule_sets().get_or_default(rule_set.map(RuleSetId::name));
         battle.set_rule_set(rule_set.for_version(BattleVersion::of(&setup)));
         let ready_clocks =
             setup.players.map_seats(|_| ReadyClock::new(setup.at, rule_set.ready_ms()));

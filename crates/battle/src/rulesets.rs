@@ -31,7 +31,7 @@ use super::clocks::ClockRules;
 use super::manifest::PackError;
 
 /// Id that clients send to request the default rule set.
-const STANDARD: &str = "standard";
+pub const STANDARD: &str = "standard";
 
 static BUILT_IN: LazyLock<[Arc<RuleSet>; 2]> = LazyLock::new(|| built_in(None));
 
@@ -352,7 +352,7 @@ impl RuleSets {
         match choice {
             RuleSetChoice::Legacy | RuleSetChoice::Default => Ok(&self.default),
             RuleSetChoice::Named(id) => {
-                self.all.iter().find(|it| it.queue.rule_set == *id).ok_or_else(|| id.clone())
+                self.all.iter().find(|it| it.id() == id.name()).ok_or_else(|| id.clone())
             }
         }
     }

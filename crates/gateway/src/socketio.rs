@@ -6,6 +6,7 @@ pub mod arguments;
 #[cfg(test)]
 mod asyncapi;
 mod battle;
+mod chat;
 mod connect;
 #[cfg(test)]
 mod fuzz;
@@ -137,6 +138,7 @@ impl Gateway {
             Event::JoinMatchmaking => self.join_matchmaking(req, sent, inbound.raw.text()).await,
             Event::CancelMatchmaking => service.leave_queue(req).await,
             Event::DeclineRematch => self.decline_rematch(req, payload).await,
+            Event::SendPostBattleChat => self.relay_chat(req, payload).await,
             Event::Ready => service.ready(req).await,
             Event::SubmitPlayerSelection => service.choose(req, payload, prompt).await,
             Event::StartAnimation => self.start_animation(req, payload).await,

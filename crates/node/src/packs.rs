@@ -2,27 +2,31 @@
 //! that lacks them loads them from there.
 
 pub(crate) mod engines;
-mod upload;
+pub(crate) mod games;
+pub(crate) mod receive;
+pub(crate) mod upload;
 
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serverv2_battle::engines::Engines;
-use serverv2_machine::{PackRef, PacksView, StoredPack};
+use serverv2_machine::{Game, PackRef, PacksView};
 use serverv2_raft::{Cluster, next_poll};
 use tracing::warn;
 
-pub use self::upload::UploadProgress;
-use self::upload::{Report, StorePackError, Upload};
+use self::receive::StorePackError;
+use self::upload::Upload;
 use crate::app::App;
 
-/// Intervals between checks that the active pack is in the Raft log: short while a new cluster starts, longer
+/// Intervals between checks that the active packs are in the Raft log: short while a new cluster starts, longer
 /// afterwards.
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const FAST_POLLS: u32 = 200;
-/// Time for which the old version of the rules that was used last stays loaded, such as for its reports.
+/// Number of games for which the intervals grow by their own length, so that more games cost an idle node no more.
+const GAMES_PER_INTERVAL: usize = 16;
+/// Time for which unused rules stay loaded: an old version, such as for its reports, and the active version of a game.
 const UNLOAD_AFTER: Duration = Duration::from_secs(10);
+const UNLOAD_ACTIVE_AFTER: Duration = Duration::from_secs(120);
 /// Number of versions with correspondence battles that stay loaded while those are idle.
 const PLAYED_KEPT_MAX: usize = 4;
 
@@ -37,27 +41,21 @@ pub(crate) fn stored_part(cluster: &Cluster, pack: &PackRef, part: u16) -> Optio
 }
 
 /// Uploads what the cluster lacks of one of this node's packs. Several nodes may do so concurrently.
-pub(crate) async fn store(
-    app: &App,
-    pack: &PackRef,
-    report: Report<'_>,
-) -> Result<(), StorePackError> {
-    store_from(&app.cluster, &app.engines, &app.settings.data_dir, pack, report).await
+pub(crate) async fn store(app: &App, pack: &PackRef) -> Result<(), StorePackError> {
+    store_from(&app.cluster, &app.engines, pack).await
 }
 
 async fn store_from(
     cluster: &Cluster,
     engines: &Engines,
-    data_dir: &Path,
     pack: &PackRef,
-    report: Report<'_>,
 ) -> Result<(), StorePackError> {
     if is_fully_stored(cluster, pack) {
         return Ok(());
     }
     let local = engines.local(pack).ok_or_else(|| StorePackError::NotLoaded(pack.clone()))?;
     check_if_new(cluster, engines, pack, false).await.map_err(StorePackError::Refused)?;
-    Upload { cluster, pack, local, data_dir, report }.run().await
+    Upload::new(pack.clone(), local).run(cluster, drop).await
 }
 
 /// Checks a pack, unless the cluster has it already. See [`Engines::check_new`].
@@ -75,19 +73,20 @@ pub(crate) async fn check_if_new(
     checked.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
-/// Preloads the active rules and the most recently stored ones, which will be activated next, so that no battle waits
-/// for them. Unloads the others once they are unused, unless correspondence battles will return to them.
-async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
-    let read = cluster.read(|machine, records| {
-        let active = machine.active_pack().filter(|pack| pack.is_scripted()).cloned();
-        (active, PacksView::new(records).list())
-    });
-    let (active, stored): (_, Vec<StoredPack>) = read.value;
+/// Preloads the default game's rules and the most recently stored ones, which will be activated next, so that no battle waits
+/// for them. Others are loaded on demand, and unloaded once they are unused, unless correspondence battles will return to them.
+async fn load(cluster: &Cluster, engines: &Engines, games: &[Game], tried: &mut Vec<PackRef>) {
+    let stored = cluster.read(|_, records| PacksView::new(records).list()).value;
+    let default = games.iter().find(|game| game.is_default && game.pack.is_scripted());
+    let active = default.map(|game| game.pack.clone());
+    let recent = games.iter().map(|game| &game.pack);
+    let recent = recent.filter(|pack| engines.was_used_within(pack, UNLOAD_ACTIVE_AFTER)).cloned();
     let newest = stored.iter().rev().find(|stored| stored.complete).map(|it| it.pack.clone());
     let wanted = [active, newest].into_iter().flatten();
     let played = stored.into_iter().rev().filter(|stored| stored.has_correspondence);
     let played = played.take(PLAYED_KEPT_MAX).map(|stored| stored.pack);
-    let (kept, unloading): (Vec<_>, _) = (wanted.clone().chain(played).collect(), engines.clone());
+    let (kept, unloading): (Vec<_>, _) =
+        (wanted.clone().chain(played).chain(recent).collect(), engines.clone());
     let _ = tokio::task::spawn_blocking(move || unloading.unload(&kept, UNLOAD_AFTER)).await;
     tried.retain(|pack| wanted.clone().any(|it| it == *pack));
     for pack in wanted.filter(|pack| !engines.is_loaded(pack)) {
@@ -102,22 +101,28 @@ async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
     }
 }
 
-/// Stores the active pack if this node has it and the Raft log does not, as happens when a new cluster starts.
-pub(crate) async fn run(cluster: Cluster, engines: Engines, data_dir: PathBuf) {
+/// Stores the active packs that this node has and the Raft log does not, as happens when a new cluster starts. Offers the games
+/// as soon as the feature level allows it, unless that is done.
+pub(crate) async fn run(cluster: Cluster, engines: Engines, mut has_offered: bool) {
     let (mut polls, mut tried) = (0, Vec::new());
     loop {
-        let active = cluster.read(|machine, _| machine.active_pack().cloned()).value;
-        if let Some(pack) = active.filter(PackRef::is_scripted)
-            && engines.local(&pack).is_some()
-            // The nodes of a new cluster all have the pack, so the leader gets a head start.
-            && (polls >= FAST_POLLS / 4 || cluster.status().leader == Some(cluster.node()))
-            && let Err(error) = store_from(&cluster, &engines, &data_dir, &pack, &|_| {}).await
-            && polls == FAST_POLLS
-        {
-            warn!(%pack, %error, "failed to store the active rules; no battles can start");
+        has_offered = has_offered || games::offer_first(&cluster, &engines).await;
+        let mut games = games::offered(&cluster);
+        games.sort_by_key(|game| !game.is_default);
+        for Game { id, pack, .. } in &games {
+            if engines.local(pack).is_some()
+                // The nodes of a new cluster all have the pack, so the leader gets a head start.
+                && (polls >= FAST_POLLS / 4 || cluster.status().leader == Some(cluster.node()))
+                && let Err(error) = store_from(&cluster, &engines, pack).await
+                && polls == FAST_POLLS
+            {
+                warn!(game = %id, %pack, %error, "failed to store the active rules; no battles can start");
+            }
         }
-        load(&cluster, &engines, &mut tried).await;
+        load(&cluster, &engines, &games, &mut tried).await;
         polls = (polls + 1).min(FAST_POLLS + 1);
-        next_poll(if polls < FAST_POLLS { FAST_POLL_INTERVAL } else { SLOW_POLL_INTERVAL }).await;
+        let interval = if polls < FAST_POLLS { FAST_POLL_INTERVAL } else { SLOW_POLL_INTERVAL };
+        next_poll(interval * u32::try_from(1 + games.len() / GAMES_PER_INTERVAL).unwrap_or(1))
+            .await;
     }
 }

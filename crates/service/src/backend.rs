@@ -9,14 +9,14 @@ use serverv2_battle::replica::Replica;
 use serverv2_machine::{
     AbortBattle, AddTime, AssignedSeat, Assignment, AssignmentsView, ChangeWebhooks, Checkpoint,
     LogTime, Player, PlayerId, PrivateRoomRejection, Rejection, RoomId, RuleSetChoice, ScopedKey,
-    SeatRange, Seats, SetHoliday, StartBattle, Started, WebhookChange, WebhooksView,
+    SeatRange, Seats, SetHoliday, StartBattle, Started, UnknownGame, WebhookChange, WebhooksView,
 };
 use serverv2_raft::ProposeError;
 use serverv2_stores::accounts::StoreError;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 
-use crate::{Service, bans};
+use crate::{Error, Service, bans};
 
 /// Time after which a battle's status counts as unknown.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,6 +25,19 @@ static REPLAYS: Semaphore = Semaphore::const_new(2);
 /// Number of attempts to abort a battle whose players keep submitting inputs.
 const ABORT_ATTEMPTS: usize = 50;
 
+/// The battle that a backend asks for.
+#[derive(Clone, Copy)]
+pub struct WantedTerms<'a> {
+    /// The id of the game, unless that is the default.
+    pub game: Option<&'a str>,
+    /// The id of the rule set.
+    pub rule_set: &'a str,
+    /// Whether it is rated, unless the rule set is to decide.
+    pub is_rated: Option<bool>,
+    /// The values of the rule set's options.
+    pub options: Option<&'a Json>,
+}
+
 /// Reason why a battle cannot be started.
 #[derive(Debug)]
 pub enum StartError {
@@ -32,6 +45,8 @@ pub enum StartError {
     KeyReused,
     /// This node has no pack yet.
     NoPack,
+    /// The cluster does not offer the game.
+    UnknownGame(UnknownGame),
     /// The pack has no such rule set, but has these.
     UnknownRuleSet(Vec<String>),
     /// The battle is to be rated, but its rule set has no ratings.
@@ -109,12 +124,11 @@ impl Service {
         }
     }
 
-    /// Starts a battle between these players with their teams. `terms` has the rule set's id, whether the battle is rated
-    /// unless the rule set is to decide, and the options.
+    /// Starts a battle between these players with their teams.
     pub async fn start_battle(
         &self,
         players: Vec<(PlayerId, Json)>,
-        terms: (&str, Option<bool>, Option<&Json>),
+        terms: WantedTerms<'_>,
         assignment: Assignment,
     ) -> Result<Started, StartError> {
         let mut accounts = Vec::new();
@@ -155,21 +169,22 @@ impl Service {
     async fn start_command(
         &self,
         players: Vec<(Player, Json)>,
-        (rule_set_id, is_rated, options): (&str, Option<bool>, Option<&Json>),
+        WantedTerms { game, rule_set, is_rated, options }: WantedTerms<'_>,
         assignment: Assignment,
     ) -> Result<StartBattle, StartError> {
-        let active = self.active_pack().await.ok_or(StartError::NoPack)?;
-        let all = active.engine.rule_sets();
-        let unknown =
-            || StartError::UnknownRuleSet(all.iter().map(|it| it.id().to_owned()).collect());
+        let active = self.active_pack(game).await.map_err(|error| match error {
+            Error::UnknownGame(unknown) => StartError::UnknownGame(unknown),
+            _ => StartError::NoPack,
+        })?;
+        let unknown = || StartError::UnknownRuleSet(active.rule_set_ids());
         let terms =
-            rule_set_id.parse().ok().and_then(|id| active.resolve(RuleSetChoice::Named(id)).ok());
+            rule_set.parse().ok().and_then(|id| active.resolve(RuleSetChoice::Named(id)).ok());
         let terms =
             terms.ok_or_else(unknown)?.with_options(options).await.map_err(StartError::Options)?;
         if !terms.seats().contains(players.len()) {
             return Err(StartError::Seats(terms.seats()));
         }
-        let mut queue = terms.rule_set.queue();
+        let mut queue = terms.queue();
         if is_rated == Some(true) && queue.rating.is_none() {
             return Err(StartError::NoRatings);
         }
@@ -183,7 +198,7 @@ impl Service {
         }
         Ok(StartBattle {
             seats: Seats::new(seats).ok_or(StartError::NoPack)?,
-            pack: active.pack.clone(),
+            pack: active.game.pack.clone(),
             queue,
             clocks: terms.clocks(),
             ready_ms: terms.rule_set.ready_ms(),

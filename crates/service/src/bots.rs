@@ -30,6 +30,7 @@ pub(crate) use self::queue::team_like;
 pub use self::strategy::strongest_choice;
 use crate::Service;
 use crate::battle::worker_deadline;
+use crate::terms::ActivePack;
 
 /// Maximum number of bots in the cluster. Players get no further one.
 pub const BOTS_MAX: u16 = 1_000;
@@ -300,9 +301,9 @@ impl Bot {
 }
 
 impl Service {
-    /// Connects a bot that is in nothing yet. Returns `None` if there is none.
-    pub(crate) async fn hire_bot(self: &Arc<Self>) -> Option<Bot> {
-        if self.active_pack().await.is_some_and(|it| !it.engine.has_bots()) {
+    /// Connects a bot that is in nothing yet. Returns `None` if there is none, or bots cannot play this game.
+    pub(crate) async fn hire_bot(self: &Arc<Self>, active: &ActivePack) -> Option<Bot> {
+        if !active.engine.has_bots() {
             return None;
         }
         let mut busy = self.cluster.read(|machine, _| machine.bot_sessions()).value;

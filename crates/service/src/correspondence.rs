@@ -7,7 +7,7 @@ use serverv2_battle::rulesets::RuleSet;
 use serverv2_machine::{
     Added, CorrespondenceView, LeaveCorrespondence, LeaveQueue, Machine, NanoId,
     OpenCorrespondence, PlayerId, PostTicket, PrivateRoomRejection, Rejection, Reply, RoomId,
-    RuleSetChoice, SeatRange, SessionKey, Terms, WantedOpponent,
+    RuleSetChoice, RuleSetId, SeatRange, SessionKey, Terms, WantedOpponent,
 };
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -23,6 +23,8 @@ pub struct WantedBattle<'a> {
     pub invitation: Option<&'a str>,
     /// Otherwise, whether to create an invitation instead of waiting for anyone.
     pub invites: bool,
+    /// The id of the game, unless that is the connection's.
+    pub game: Option<&'a str>,
     /// The id of the rule set. The default is the first that is played by correspondence.
     pub rule_set: Option<&'a str>,
     /// The player's team.
@@ -62,13 +64,13 @@ impl Service {
     }
 
     /// Looks up an invitation, which may just have been created through another node.
-    async fn invitation(&self, code: &str) -> Result<(WantedOpponent, RuleSetChoice), Error> {
+    async fn invitation(&self, code: &str) -> Result<(WantedOpponent, RuleSetId), Error> {
         let inviter = parse_invitation(code).ok_or(PrivateRoomRejection::Unknown)?;
         let found = self.cluster.read_linearizable(|machine, _| {
             Some(machine.ticket(&inviter)?.queue?.0.rule_set.clone())
         });
         let rule_set = found.await?.value.ok_or(PrivateRoomRejection::Unknown)?;
-        Ok((WantedOpponent::Inviter(inviter), RuleSetChoice::Named(rule_set)))
+        Ok((WantedOpponent::Inviter(inviter), rule_set))
     }
 }
 
@@ -76,26 +78,24 @@ impl Correspondent<'_> {
     /// Posts a ticket, which may start a battle at once.
     pub async fn request(&self, wanted: WantedBattle<'_>) -> Result<Reply, Error> {
         let (service, socket) = (self.service, &self.req.socket);
-        let (active, session) =
-            (service.active_pack().await.ok_or(Error::NoPack)?, &socket.session);
+        let session = &socket.session;
         let rematch = service.wanted_rematch(session, wanted.rematch_of, true).await?;
-        let (opponent, choice) = match (&rematch, wanted.invitation) {
-            (Some(it), _) => (WantedOpponent::Anyone, RuleSetChoice::Named(it.rule_set.clone())),
-            (None, Some(code)) => service.invitation(code).await?,
-            (None, None) => {
-                let is_wanted = |it: &&RuleSet| {
-                    it.clocks().is_correspondence()
-                        && wanted.rule_set.is_none_or(|id| id == it.id())
-                };
-                let rule_set = active.engine.rule_sets().iter().find(is_wanted);
-                (
-                    if wanted.invites { WantedOpponent::Invited } else { WantedOpponent::Anyone },
-                    RuleSetChoice::Named(
-                        rule_set.ok_or(Error::NotCorrespondence)?.queue().rule_set,
-                    ),
-                )
-            }
+        let (opponent, stored) = match (&rematch, wanted.invitation) {
+            (Some(it), _) => (WantedOpponent::Anyone, Some(it.rule_set.clone())),
+            (None, Some(code)) => service.invitation(code).await.map(|it| (it.0, Some(it.1)))?,
+            (None, None) if wanted.invites => (WantedOpponent::Invited, None),
+            (None, None) => (WantedOpponent::Anyone, None),
         };
+        let active = match &stored {
+            Some(rule_set) => service.active_pack_of(rule_set).await?,
+            None => service.active_pack(socket.game_or_own(wanted.game)).await?,
+        };
+        let is_wanted = |it: &&RuleSet| {
+            it.clocks().is_correspondence() && wanted.rule_set.is_none_or(|id| id == it.id())
+        };
+        let rule_set = stored
+            .or_else(|| Some(active.engine.rule_sets().iter().find(is_wanted)?.queue().rule_set));
+        let choice = RuleSetChoice::Named(rule_set.ok_or(Error::NotCorrespondence)?);
         let name = service.cluster.read(|it, records| it.display_name(records, session)).value;
         let candidate = SubmittedTeam::named(session.player, &name, wanted.team.clone());
         let resolved = active.resolve(choice).map_err(Error::Team)?;
@@ -123,6 +123,10 @@ impl Correspondent<'_> {
         });
         let mut request =
             service.join_checked((session.clone(), socket.id.clone()), &resolved, team).await;
+        // The rule set of a battle that began live has no clocks.
+        if rematch.is_some() && !request.join.clocks.have_limit() {
+            request.join.clocks = serverv2_machine::Clocks::correspondence(0, 0);
+        }
         *request.rematch_of = rematch.map(|it| it.of);
         service.commit_and_notify(self.req, PostTicket { request, opponent, terms }.into()).await
     }

@@ -349,10 +349,11 @@ impl Dispatcher {
             });
         }
         let (name, cluster) = (name.clone(), self.cluster.clone());
+        let game = cluster.read(|machine, _| machine.room_game(room)).value;
         let send = move || {
             let now = cluster.log_time();
             local.state.battles.lock().matched = Some((room, now));
-            local.notify(Notice::Matched(room, opponent, &name));
+            local.notify(Notice::Matched(room, &game, opponent, &name));
         };
         match self.sessions.mark_match_notified(session) {
             Some(previous) => self.host.after(previous, send),

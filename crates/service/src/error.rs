@@ -2,8 +2,11 @@
 
 use serverv2_battle::engine::TeamRejection;
 use serverv2_battle::replica::InputResult;
-use serverv2_machine::{PrivateRoomRejection, Rejection};
+use serverv2_machine::{PrivateRoomRejection, Rejection, UnknownGame};
 use serverv2_raft::ProposeError;
+
+/// What the waiting players of a retired game are told.
+pub const GAME_RETIRED: &str = "This game is no longer offered.";
 
 /// The error of a player's request.
 #[derive(Debug)]
@@ -17,6 +20,10 @@ pub enum Error {
     Internal,
     /// This node has no pack for new battles.
     NoPack,
+    /// The cluster does not offer the game.
+    UnknownGame(UnknownGame),
+    /// The game has no rule set with the id, but has these.
+    UnknownRuleSet(Vec<String>),
     /// The rule set's id is empty.
     NoRuleSet,
     /// The rule set is played by correspondence.

@@ -50,6 +50,8 @@ pub fn explain_player(cluster: &Cluster, player: &Player, language: Language) ->
 pub struct Waiting {
     /// The id of the session that joined the queue.
     pub session_id: String,
+    /// The game.
+    pub game: String,
     /// The rule set. Only players waiting for the same one are paired.
     pub rule_set_id: String,
     /// The player's rating in this rule set.
@@ -143,7 +145,8 @@ impl Waiting {
         };
         let mut waiting = Self {
             session_id: ticket.session.session.to_string(),
-            rule_set_id: queue.rule_set.to_string(),
+            game: machine.game_id(Some(&queue.rule_set)).to_string(),
+            rule_set_id: queue.rule_set.name().to_owned(),
             rating,
             waited_ms,
             others,

@@ -22,6 +22,8 @@ const ABANDON_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The queue that a client wants to join.
 pub struct WantedQueue {
+    /// The id of its game, unless that is the connection's.
+    pub game: Option<String>,
     /// The id of its rule set.
     pub rule_set: Option<String>,
     /// Whether the client knows rule sets. If not, it gets the operator's clocks.
@@ -59,7 +61,7 @@ impl Service {
         wanted: WantedQueue,
         team: impl FnOnce(&PackRef) -> SubmittedTeam,
     ) -> Result<Option<JoinChecked>, Error> {
-        let (active, socket) = (self.active_pack().await.ok_or(Error::NoPack)?, req.socket.clone());
+        let socket = req.socket.clone();
         let rematch = match self.wanted_rematch(&socket.session, wanted.rematch_of, false).await {
             // The offer that the client repeats after a reconnect has been accepted meanwhile.
             Err(_) if !socket.has_queued() && self.is_matched_by_inherited_ticket(&socket) => {
@@ -67,11 +69,18 @@ impl Service {
             }
             rematch => rematch?,
         };
+        let active = match &rematch {
+            Some(rematch) => self.active_pack_of(&rematch.rule_set).await?,
+            None => self.active_pack(socket.game_or_own(wanted.game.as_deref())).await?,
+        };
         let rule_sets = active.engine.rule_sets();
-        let choice = rule_sets.choice(wanted.rule_set.as_deref(), wanted.knows_rule_sets);
+        let choice = match rematch {
+            Some(_) => rule_sets.choice(wanted.rule_set.as_deref(), wanted.knows_rule_sets),
+            None => active.choice(wanted.rule_set.as_deref(), wanted.knows_rule_sets)?,
+        };
         // The client's own choice stays if it means the same rule set, because it also selects the built-in clocks.
         let is_chosen =
-            |id: &RuleSetId| rule_sets.resolve(&choice).is_ok_and(|it| it.queue().rule_set == *id);
+            |id: &RuleSetId| rule_sets.resolve(&choice).is_ok_and(|it| it.id() == id.name());
         let choice = match &rematch {
             Some(Rematch { rule_set, .. }) if !is_chosen(rule_set) => {
                 RuleSetChoice::Named(rule_set.clone())
@@ -80,8 +89,8 @@ impl Service {
         };
         let terms = active.resolve(choice).map_err(Error::Team)?.with_rematch(rematch.as_ref());
         let team =
-            terms.admit(team(&active.pack), TeamPurpose::Battle).await.map_err(Error::Team)?;
-        if active.pack.is_scripted() {
+            terms.admit(team(&active.game.pack), TeamPurpose::Battle).await.map_err(Error::Team)?;
+        if active.game.pack.is_scripted() {
             self.renew_deadline(req);
         }
         if terms.clocks().is_correspondence() {
@@ -104,10 +113,10 @@ impl Service {
         terms: &ResolvedTerms<'_>,
         team: Arc<str>,
     ) -> JoinChecked {
-        let (queue, clocks) = (terms.rule_set.queue(), terms.clocks());
+        let (queue, clocks) = (terms.queue(), terms.clocks());
         let known = self.reports.ratings.stored_rating(session.player, &queue.rule_set).await;
         let join = JoinQueue { session, socket, team, clocks };
-        let (pack, choice) = (terms.active.pack.clone(), terms.choice.clone());
+        let (pack, choice) = (terms.active.game.pack.clone(), terms.choice.clone());
         JoinChecked { join, queue, known, pack, choice, rematch_of: Added(None) }
     }
 

@@ -89,7 +89,7 @@ pub struct Readiness<'a> {
 pub struct RoomChanged {
     /// The command's reply.
     pub reply: Reply,
-    /// The pack for which the change was validated.
+    /// The pack of the session's room before the change.
     pack: Option<PackRef>,
 }
 
@@ -101,7 +101,7 @@ impl Service {
         action: &RoomAction<'_>,
     ) -> Result<RoomChanged, Error> {
         for _ in 0..ATTEMPTS_MAX {
-            let pack = self.active_pack_ref();
+            let pack = self.pack_of_room(&req.socket.session);
             let command = self.private_room_command(&req.socket, action).await?;
             if matches!(action, RoomAction::Create(_) | RoomAction::Join(_)) {
                 self.drop_inherited_ticket(req).await;
@@ -120,10 +120,15 @@ impl Service {
     /// Does what a session's change has made due.
     pub async fn follow_change(&self, session: &SessionKey, changed: RoomChanged) {
         // If a pack was activated meanwhile, its recheck may have run before this change.
-        if changed.pack != self.active_pack_ref() {
+        if changed.pack != self.pack_of_room(session) {
             self.recheck_player(session).await;
         }
         Box::pin(self.start_if_due(session)).await;
+    }
+
+    fn pack_of_room(&self, session: &SessionKey) -> Option<PackRef> {
+        let room = self.private_room_of(session).ok()?;
+        Some(self.cluster.read(|it, _| it.game_of(&room.config.rule_set)).value?.pack)
     }
 
     async fn private_room_command(
@@ -165,9 +170,11 @@ impl Service {
             }
             RoomAction::SetRuleSet("") => return Err(Error::NoRuleSet),
             RoomAction::SetRuleSet(id) => {
-                let rule_set = self.rule_set_resolver().await(Some(id));
-                let rules = (&rule_set, own_room()?.config.is_among_peers);
-                let terms = Added(self.room_terms(socket, rules, None).await?);
+                let room = own_room()?;
+                let active = self.active_pack_of(&room.config.rule_set).await?;
+                let rule_set = active.room_rule_set(Some(id))?;
+                let rules = (&rule_set, room.config.is_among_peers);
+                let terms = Added(active.room_terms(socket, rules, None).await?);
                 PrivateRoomChange::SetRules { rule_set, terms }
             }
             RoomAction::Configure(ref requested) => {
@@ -199,8 +206,12 @@ impl Service {
         requested: &RoomConfigUpdate,
         before: Option<&PrivateRoomConfig>,
     ) -> Result<(PrivateRoomConfig, bool), Error> {
+        let active = match before {
+            Some(before) => self.active_pack_of(&before.rule_set).await?,
+            None => self.active_pack(socket.game_or_own(requested.game.as_deref())).await?,
+        };
         let mut config =
-            requested.clone().config(before, &self.codes, self.rule_set_resolver().await)?;
+            requested.clone().config(before, &self.codes, |id| active.room_rule_set(id))?;
         if config.is_among_peers && socket.secret.is_some() {
             return Err(Error::NoPeers);
         }
@@ -210,7 +221,7 @@ impl Service {
             .and_then(|it| it.terms.options.as_deref());
         let options = requested.options.clone().or_else(|| serde_json::from_str(kept?).ok());
         let rules = (&config.rule_set, config.is_among_peers);
-        *config.terms = self.room_terms(socket, rules, options.as_ref()).await?;
+        *config.terms = active.room_terms(socket, rules, options.as_ref()).await?;
         let has_new_terms = before.is_some_and(|it| it.terms != config.terms);
         Ok((config, requested.has_rule_set() || has_new_terms))
     }

@@ -1,4 +1,4 @@
-//! Validates waiting players' teams again after another pack has been activated.
+//! Validates waiting players' teams again after their game has got another pack, and drops the tickets of a retired game.
 //!
 //! The state machine holds every ticket that was validated for another pack. The node that has the ticket's session
 //! validates it again and proposes the result, or the leader does for a correspondence ticket. This depends only on
@@ -7,24 +7,25 @@
 //! A private room needs no hold, because starting its battle validates all teams against the pack in the command. This
 //! module only notifies its players early.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_battle::engine::TeamRejection;
 use serverv2_machine::{
-    Added, ChangePrivateRoom, Machine, Member, PrivateRoomChange, Readmission, RecheckTicket,
-    Records, Rematch, RuleSetChoice, SessionKey, Terms,
+    Added, ChangePrivateRoom, Game, GameId, Machine, Member, PackRef, PrivateRoomChange,
+    Readmission, RecheckTicket, Records, Rematch, RuleSetChoice, SessionKey, Terms, TicketView,
 };
 use serverv2_raft::next_poll;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::debug;
 
-use crate::Service;
 use crate::private_rooms::purpose;
 use crate::sockets::Notice;
 use crate::terms::{ActivePack, ResolvedTerms};
+use crate::{Error, GAME_RETIRED, Service};
 
 /// Minimum interval between checks of the state.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
@@ -35,13 +36,18 @@ const BATCH: usize = 64;
 
 /// Runs until the dispatcher exits. The dispatcher's progress wakes it.
 pub(crate) async fn run(service: Weak<Service>, mut delivered: watch::Receiver<u64>) {
-    let mut rooms_checked_for = None;
+    let mut rooms_checked_for = Vec::new();
     while let Some(service) = service.upgrade() {
-        while service.recheck_tickets().await {}
-        let pack = service.active_pack_ref();
-        if pack != rooms_checked_for {
-            rooms_checked_for = pack;
-            service.recheck_rooms().await;
+        let mut stalled = BTreeSet::new();
+        while service.recheck_tickets(&mut stalled).await {}
+        let games: Vec<_> = service.cluster.read(|machine, _| machine.games().collect()).value;
+        if games != rooms_checked_for {
+            let is_checked = |game: &Game| {
+                rooms_checked_for.iter().any(|it: &Game| it.id == game.id && it.pack == game.pack)
+            };
+            let changed: Vec<_> = games.iter().filter(|game| !is_checked(game)).collect();
+            service.recheck_rooms(&changed).await;
+            rooms_checked_for = games;
         }
         drop(service);
         next_poll(MIN_INTERVAL).await;
@@ -53,6 +59,8 @@ pub(crate) async fn run(service: Weak<Service>, mut delivered: watch::Receiver<u
 
 /// A ticket that is waiting for its result.
 struct HeldTicket {
+    game: GameId,
+    pack: PackRef,
     session: SessionKey,
     position: u64,
     choice: RuleSetChoice,
@@ -62,39 +70,40 @@ struct HeldTicket {
 }
 
 impl Service {
-    /// Validates this node's oldest held tickets. Returns whether any result was committed, in which case there may be
-    /// more.
-    async fn recheck_tickets(self: &Arc<Self>) -> bool {
+    /// Validates this node's oldest held tickets. Returns whether there may be more. A game whose rules this node cannot run
+    /// now is added to `stalled`, and its tickets stay on hold.
+    async fn recheck_tickets(self: &Arc<Self>, stalled: &mut BTreeSet<GameId>) -> bool {
         let is_leader = self.cluster.status().is_leader;
-        let found = self.cluster.read(|machine, records| {
-            let tickets = self.held_tickets(machine, records, is_leader);
-            machine
-                .active_pack()
-                .filter(|_| !tickets.is_empty())
-                .map(|pack| (pack.clone(), tickets))
-        });
-        let Some((pack, tickets)) = found.value else { return false };
-        let active = self.active_pack().await;
-        let pack = active.as_ref().map_or(pack, |active| active.pack.clone());
-        let mut commands = Vec::new();
-        for ticket in tickets {
-            let (session, position) = (ticket.session.clone(), ticket.position);
-            let result = match &active {
-                Some(active) => self.readmit(active, ticket).await,
-                None => Err("Failed to add to matchmaking queue".to_owned()),
-            };
-            // The tickets stay on hold until this node can run the rules again.
-            if result.as_ref().is_err_and(|why| *why == TeamRejection::Unchecked.to_string()) {
-                break;
+        let tickets =
+            self.cluster.read(|it, records| self.held_tickets(it, records, is_leader, stalled));
+        let (mut commands, stalled_before) = (Vec::new(), stalled.len());
+        let mut games = BTreeMap::new();
+        for ticket in tickets.value {
+            let (game, session, position) =
+                (ticket.game.clone(), ticket.session.clone(), ticket.position);
+            if stalled.contains(&game) {
+                continue;
             }
-            commands.push(RecheckTicket::new(session, position, pack.clone(), result));
+            if !games.contains_key(&game) {
+                games.insert(game.clone(), self.active_pack(Some(game.as_str())).await);
+            }
+            let (pack, result) = match &games[&game] {
+                Ok(active) => (active.game.pack.clone(), self.readmit(active, ticket).await),
+                Err(Error::UnknownGame(_)) => (ticket.pack, Err(GAME_RETIRED.to_owned())),
+                Err(_) => (ticket.pack, Err("Failed to add to matchmaking queue".to_owned())),
+            };
+            if result.as_ref().is_err_and(|why| *why == TeamRejection::Unchecked.to_string()) {
+                stalled.insert(game);
+            } else {
+                commands.push(RecheckTicket::new(session, position, pack, result));
+            }
         }
         let mut proposals = JoinSet::new();
         for command in commands {
             let cluster = self.cluster.clone();
             proposals.spawn(async move { cluster.propose(command, None).await });
         }
-        let mut any = false;
+        let mut any = stalled.len() > stalled_before;
         for outcome in proposals.join_all().await {
             any |=
                 outcome.inspect_err(|error| debug!(%error, "a recheck was not committed")).is_ok();
@@ -107,23 +116,29 @@ impl Service {
         machine: &Machine,
         records: &dyn Records,
         is_leader: bool,
+        stalled: &BTreeSet<GameId>,
     ) -> Vec<HeldTicket> {
         let me = self.cluster.node();
         let is_here = |session: &SessionKey| match machine.session(session) {
             Some(held) => held.node == me,
             None => is_leader && session.is_away(),
         };
+        let game_of = |it: &TicketView<'_>| machine.game_id(it.queue.map(|it| &it.0.rule_set));
         let tickets = machine.held_tickets().filter(|ticket| is_here(ticket.session));
-        let held = tickets.take(BATCH).map(|ticket| {
+        let tickets = tickets.filter(|ticket| !stalled.contains(&game_of(ticket)));
+        let held = tickets.take(BATCH).filter_map(|ticket| {
             let name = machine.display_name(records, ticket.session);
-            HeldTicket {
+            Some(HeldTicket {
+                game: game_of(&ticket),
+                // Any pack will do to drop the ticket of a forgotten game.
+                pack: machine.ticket_game(ticket.session).or_else(|| machine.game(None).ok())?.pack,
                 rematch: ticket.rematch.cloned(),
                 invitation: ticket.session.is_invitation().then(|| ticket.invitation.terms.clone()),
                 session: ticket.session.clone(),
                 position: ticket.position,
                 choice: machine.rule_set_choice(ticket.session),
                 candidate: SubmittedTeam::stored(ticket.session.player, &name, ticket.team),
-            }
+            })
         });
         held.collect()
     }
@@ -143,7 +158,7 @@ impl Service {
             .admit(ticket.candidate, TeamPurpose::Battle)
             .await
             .map_err(|it| it.to_string())?;
-        let (queue, clocks) = (terms.rule_set.queue(), terms.clocks());
+        let (queue, clocks) = (terms.queue(), terms.clocks());
         if clocks.is_correspondence() != ticket.session.is_away() {
             return Err(TeamRejection::RuleSetGone(queue.rule_set).to_string());
         }
@@ -160,11 +175,13 @@ impl Service {
         Ok(Readmission { team, clocks, queue, known })
     }
 
-    /// Validates the players in waiting rooms who are connected to this node or to none.
-    async fn recheck_rooms(&self) {
+    /// Validates the players in these games' waiting rooms who are connected to this node or to none.
+    async fn recheck_rooms(&self, games: &[&Game]) {
         let me = self.cluster.node();
         let players = self.cluster.read(|machine, _| {
-            let waiting = machine.private_rooms().filter(|private_room| private_room.is_waiting());
+            let waiting = machine.private_rooms().filter(|room| {
+                room.is_waiting() && games.iter().any(|game| game.owns(&room.config.rule_set))
+            });
             let sessions = waiting
                 .flat_map(|private_room| &private_room.players)
                 .map(|member| &member.session);
@@ -180,8 +197,9 @@ impl Service {
     /// and sends them the reason.
     pub(crate) async fn recheck_player(&self, session: &SessionKey) {
         let read_room = || self.private_room_of(session).ok();
-        let Some(active) = self.active_pack().await else { return };
-        let Some(private_room) = read_room().filter(|private_room| private_room.is_waiting())
+        let Some(before) = read_room() else { return };
+        let Ok(active) = self.active_pack_of(&before.config.rule_set).await else { return };
+        let Some(private_room) = read_room().filter(|it| it.id == before.id && it.is_waiting())
         else {
             return;
         };

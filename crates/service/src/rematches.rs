@@ -54,6 +54,8 @@ pub struct RematchOffer {
     /// The battle that has ended, for `rematchOf` and `declineRematch`.
     #[schema(value_type = NanoIdText)]
     room_id: RoomId,
+    /// The game of both battles.
+    game: String,
     /// The rule set of both battles.
     rule_set_id: String,
     /// Whether it is accepted with `requestCorrespondence` instead of `joinMatchmaking`.
@@ -81,7 +83,8 @@ impl RematchOffers {
         });
         let offers = offers.take(OFFERS_SHOWN).map(|(author, rematch)| RematchOffer {
             room_id: rematch.of,
-            rule_set_id: rematch.rule_set.to_string(),
+            game: machine.game_id(Some(&rematch.rule_set)).to_string(),
+            rule_set_id: rematch.rule_set.name().to_owned(),
             is_correspondence: rematch.is_correspondence,
             player_id: author.player,
             player_name: machine.display_name(records, author).to_string(),

@@ -9,7 +9,7 @@ use std::ops::Deref;
 use serverv2_battle::engine::view::View;
 use serverv2_battle::host::BattleSubscriber;
 use serverv2_machine::{
-    Ban, BattleSetup, Outcome, PlayerId, PrivateRoomChanged, RoomId, Seats, TicketView,
+    Ban, BattleSetup, GameId, Outcome, PlayerId, PrivateRoomChanged, RoomId, Seats, TicketView,
 };
 
 pub(crate) use self::client::Spectating;
@@ -45,16 +45,16 @@ impl Deref for dyn Socket {
 /// What a client is told apart from answers and the messages of its battle.
 #[derive(Clone, Copy)]
 pub enum Notice<'a> {
-    /// The socket now acts for its session, which has this ticket. A client that resumes also gets the epoch.
-    SessionOpened(Option<&'a TicketView<'a>>, Option<&'a str>),
+    /// The socket now acts for its session, which has this ticket in this game. A client that resumes also gets the epoch.
+    SessionOpened(Option<(&'a TicketView<'a>, &'a GameId)>, Option<&'a str>),
     /// A newer socket has taken over the session.
     Replaced,
     /// The session has ended because of this ban.
     Banned(&'a Ban),
     /// The session has ended because its player is being erased.
     Erased,
-    /// The session was matched in this room. The player in the next seat has this id and name.
-    Matched(RoomId, PlayerId, &'a str),
+    /// The session was matched in this room, of this game. The player in the next seat has this id and name.
+    Matched(RoomId, &'a GameId, PlayerId, &'a str),
     /// The client plays or watches this battle from now on.
     Entered(RoomId, &'a BattleSetup),
     /// An opponent has disconnected, with the remaining grace period in milliseconds, or has reconnected.

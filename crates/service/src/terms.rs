@@ -1,4 +1,4 @@
-//! Resolves the terms of a new battle in the active pack: its rule set, seats, options and clocks. Only [`ResolvedTerms`]
+//! Resolves the terms of a new battle in the active pack of its game: its rule set, seats, options and clocks. Only [`ResolvedTerms`]
 //! admits a team, so `checkTeam` sees what `start` will see, however the battle starts.
 
 use std::sync::Arc;
@@ -8,16 +8,17 @@ use serde_json::{Map, Value as Json};
 use serverv2_base::system::random;
 use serverv2_battle::admission::{self, SubmittedTeam, TeamPurpose};
 use serverv2_battle::engine::{BattleEngine, TeamRejection};
-use serverv2_battle::rulesets::RuleSet;
+use serverv2_battle::rulesets::{RuleSet, STANDARD};
 use serverv2_config::Settings;
 use serverv2_machine::limits::OPTIONS_BYTES_MAX;
 use serverv2_machine::{
-    Clocks, Grace, PackRef, PacksView, Rematch, RoomRules, RuleSetChoice, SeatRange, Terms,
+    Clocks, Game, Grace, Machine, PackRef, PacksView, QueueConfig, Rematch, RoomRules,
+    RuleSetChoice, RuleSetId, SeatRange, Terms, UnknownGame,
 };
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use crate::Service;
+use crate::{Error, Service};
 
 /// How long a player waits for a new cluster's rules to be stored, and the polling interval.
 const PACK_UPLOAD_TIMEOUT: Duration = Duration::from_secs(3);
@@ -25,10 +26,12 @@ const PACK_UPLOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Maximum time in milliseconds for which an animation pauses the clocks (docs/protocol §5.8).
 const ANIMATION_MAX_MS: u32 = 20_000;
 
-/// The pack that was active at one moment, with its engine. Commands include it, so that the state machine knows which
-/// pack a team was validated for.
+/// A game at one moment, with the engine of its pack. Commands include the pack, so that the state machine knows which
+/// one a team was validated for.
 pub(crate) struct ActivePack {
-    pub(crate) pack: PackRef,
+    pub(crate) game: Game,
+    /// Whether the cluster offers no other game.
+    is_only_game: bool,
     pub(crate) engine: Arc<dyn BattleEngine>,
     settings: Arc<Settings>,
 }
@@ -43,6 +46,24 @@ pub(crate) struct ResolvedTerms<'a> {
 }
 
 impl ActivePack {
+    /// Interprets a client's `ruleSetId`. An unknown one means the default, unless it could be another game's.
+    pub(crate) fn choice(
+        &self,
+        id: Option<&str>,
+        knows_rule_sets: bool,
+    ) -> Result<RuleSetChoice, Error> {
+        let all = self.engine.rule_sets();
+        let is_unknown = |id: &str| !["", STANDARD].contains(&id) && all.get(id).is_none();
+        if !self.is_only_game && id.is_some_and(is_unknown) {
+            return Err(Error::UnknownRuleSet(self.rule_set_ids()));
+        }
+        Ok(all.choice(id, knows_rule_sets))
+    }
+
+    pub(crate) fn rule_set_ids(&self) -> Vec<String> {
+        self.engine.rule_sets().iter().map(|it| it.id().to_owned()).collect()
+    }
+
     /// Resolves a client's choice of rule set, with the default options.
     pub(crate) fn resolve(
         &self,
@@ -97,7 +118,13 @@ impl ResolvedTerms<'_> {
 
     /// Sets the options that a rematch keeps.
     pub(crate) fn with_rematch(self, rematch: Option<&Rematch>) -> Self {
-        Self { options: rematch.and_then(|it| it.options_for(&self.active.pack)), ..self }
+        Self { options: rematch.and_then(|it| it.options_for(&self.active.game.pack)), ..self }
+    }
+
+    /// Returns the rule set's queue, with the id under which it is stored.
+    pub(crate) fn queue(&self) -> QueueConfig {
+        let queue = self.rule_set.queue();
+        QueueConfig { rule_set: self.active.game.key(&queue.rule_set), ..queue }
     }
 
     /// Returns the number of seats.
@@ -122,13 +149,16 @@ impl ResolvedTerms<'_> {
         if settings.has_explicit_grace {
             *clocks.grace = Grace::Server;
         }
-        clocks
+        if clocks.have_limit() { clocks } else { self.leaving_absence_to(clocks) }
     }
 
-    /// Like [`Self::clocks`], but leaves absence to them unless the rule set, the operator or the built-in game's clients
-    /// expect a grace period.
+    /// Like [`Self::clocks`], for a persistent room.
     pub(crate) fn clocks_among_friends(&self) -> Clocks {
-        let mut clocks = self.clocks();
+        self.leaving_absence_to(self.clocks())
+    }
+
+    /// Leaves absence to these clocks, unless the rule set, the operator or the built-in game's clients expect a grace period.
+    fn leaving_absence_to(&self, mut clocks: Clocks) -> Clocks {
         let is_fixed = self.active.settings.has_explicit_grace || self.active.has_battle_wire();
         if *clocks.grace == Grace::Server && !is_fixed && !clocks.is_correspondence() {
             *clocks.grace = Grace::Clock;
@@ -156,7 +186,7 @@ impl ResolvedTerms<'_> {
     /// Returns the reason why no battle can have these terms, if there is one.
     fn obstacle(&self) -> Option<&'static str> {
         let rule_set = &self.rule_set;
-        if self.active.pack.is_scripted() {
+        if self.active.game.pack.is_scripted() {
             None
         } else if rule_set.clocks().is_correspondence() {
             // The cluster does not store a data pack, so it could not keep one for months.
@@ -183,7 +213,7 @@ impl ResolvedTerms<'_> {
         let admit = move || {
             Ok(admission::admit(&*engine, &candidate, &choice, purpose, &mut random::nano_id)?.team)
         };
-        if !self.active.pack.is_scripted() {
+        if !self.active.game.pack.is_scripted() {
             return admit();
         }
         let failed = |_| Err(TeamRejection::Rules("The rules can't read this team".to_owned()));
@@ -192,23 +222,39 @@ impl ResolvedTerms<'_> {
 }
 
 impl Service {
-    pub(crate) fn active_pack_ref(&self) -> Option<PackRef> {
-        self.cluster.read(|machine, _| machine.active_pack().cloned()).value
+    /// Returns the game with this id, or the default one.
+    pub(crate) async fn active_pack(&self, game: Option<&str>) -> Result<ActivePack, Error> {
+        self.load_game(|machine| machine.game(game)).await
     }
 
-    /// Returns the pack for new battles, or `None` if there is none or this node cannot load it.
-    pub(crate) async fn active_pack(&self) -> Option<ActivePack> {
-        let pack = self.active_pack_ref()?;
-        if pack.is_scripted() {
-            self.wait_until_stored(&pack).await;
+    /// Returns the game of a stored rule set.
+    pub(crate) async fn active_pack_of(&self, rule_set: &RuleSetId) -> Result<ActivePack, Error> {
+        self.load_game(|it| it.game(Some(it.game_id(Some(rule_set)).as_str()))).await
+    }
+
+    async fn load_game(
+        &self,
+        find: impl FnOnce(&Machine) -> Result<Game, UnknownGame>,
+    ) -> Result<ActivePack, Error> {
+        let found = self.cluster.read(|machine, _| {
+            (find(machine), machine.games().filter(|game| !game.is_retired).nth(1).is_none())
+        });
+        let (game, is_only_game) = found.value;
+        let game = game.map_err(|unknown| match unknown.games.is_empty() {
+            true => Error::NoPack,
+            false => Error::UnknownGame(unknown),
+        })?;
+        if game.pack.is_scripted() {
+            self.wait_until_stored(&game.pack).await;
         }
-        let engine = if self.engines.is_loaded(&pack) {
-            self.engines.get(&pack)
+        let engine = if self.engines.is_loaded(&game.pack) {
+            self.engines.get(&game.pack)
         } else {
-            let (engines, pack) = (self.engines.clone(), pack.clone());
-            spawn_blocking(move || engines.get(&pack)).await.ok()?
+            let (engines, pack) = (self.engines.clone(), game.pack.clone());
+            spawn_blocking(move || engines.get(&pack)).await.ok().flatten()
         };
-        Some(ActivePack { pack, engine: engine?, settings: self.settings.clone() })
+        let (engine, settings) = (engine.ok_or(Error::NoPack)?, self.settings.clone());
+        Ok(ActivePack { game, is_only_game, engine, settings })
     }
 
     /// Waits briefly until a new cluster's rules are in its Raft log.

@@ -29,7 +29,7 @@ test('a ticket is paired while its author is offline, and the battle is rated an
   assert.deepEqual(others, { invitation: null, roomId: null })
   assert.ok(!(await one.cli('queue', 'list')).includes(first.id))
   assert.equal((await first.ok('requestCorrespondence', { ruleSetId: 'days' })).ticketId, ticketId)
-  assert.deepEqual((await first.ok('getCorrespondence')).tickets, [{ ticketId, ruleSetId: 'days', invitation: null }])
+  assert.deepEqual((await first.ok('getCorrespondence')).tickets, [{ ticketId, game: 'letters', ruleSetId: 'days', invitation: null }])
   first.close()
   await until('her disconnect', async () => (await two.operate('player', 'show', first.id)).sessions.length === 0)
   const { roomId } = await bob.ok('requestCorrespondence', { ruleSetId: 'days' })

@@ -80,6 +80,6 @@ pub enum TeamRejection {
     #[error("The server cannot check the team now. Try again.")]
     Unchecked,
     /// The rule set was chosen under another pack and does not exist in this one.
-    #[error("The rule set {0} no longer exists")]
+    #[error("The rule set {} no longer exists", .0.name())]
     RuleSetGone(RuleSetId),
 }

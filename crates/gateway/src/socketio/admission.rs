@@ -9,6 +9,7 @@ use axum::extract::Query;
 use serde::Deserialize;
 use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
+use serverv2_machine::limits::GAME_ID_LEN_MAX;
 use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey, external_id};
 use serverv2_service::access::{self, TokenRejection};
 use serverv2_service::sockets::{HeldToken, Resume};
@@ -68,6 +69,7 @@ struct Handshake {
     seats: Option<String>,
     resume: Option<String>,
     steps: Option<String>,
+    game: Option<String>,
 }
 
 impl Handshake {
@@ -93,6 +95,11 @@ pub(super) fn takes_steps(socket: &SocketRef) -> bool {
 /// Returns the largest number of seats that a client can show, or 0 if it knows only battles of two.
 pub(super) fn seats_shown(socket: &SocketRef) -> usize {
     Handshake::of(socket).seats.and_then(|it| it.parse().ok()).unwrap_or_default()
+}
+
+/// Returns the game that a client has chosen for its connection. An id that is too long stays unknown.
+pub(super) fn game(socket: &SocketRef) -> Option<String> {
+    Some(Handshake::of(socket).game?.chars().take(GAME_ID_LEN_MAX + 1).collect())
 }
 
 /// Returns where a client wants to resume, if it asks for the messages that it misses.

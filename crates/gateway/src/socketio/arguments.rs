@@ -25,6 +25,7 @@ pub const EVENT_BYTES_MAX: usize = 64 * 1024;
 /// Overhead charged for each retained value, in addition to its text.
 pub(super) const VALUE_BYTES: usize = 32;
 const REQUEST_ID: &str = "requestId";
+pub(super) const GAME: &str = "game";
 pub(super) const REMATCH_OF: &str = "rematchOf";
 
 /// The parsed arguments of an event.
@@ -193,7 +194,7 @@ impl<'de> Visitor<'de> for TeamKeyFilter<'_> {
         self.charge(0)?;
         let mut retained = Map::new();
         while let Some(key) = map.next_key::<std::borrow::Cow<'de, str>>()? {
-            if [REQUEST_ID, REMATCH_OF].contains(&&*key) || team::KEYS.contains(&&*key) {
+            if [REQUEST_ID, REMATCH_OF, GAME].contains(&&*key) || team::KEYS.contains(&&*key) {
                 retained.insert(key.into_owned(), map.next_value_seed(self)?);
             } else {
                 map.next_value::<IgnoredAny>()?;

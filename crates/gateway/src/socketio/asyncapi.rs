@@ -20,6 +20,7 @@ use serverv2_battle::schema::NanoIdText;
 use serverv2_service::rematches::RematchOffers;
 use utoipa::ToSchema;
 
+use super::chat::{self, PostBattleChat};
 use crate::sockets::extended::{BattleDetails, MissedMessages, SessionClosing, SessionOpened};
 use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo};
 use crate::sockets::steps::BattleStep;
@@ -50,7 +51,7 @@ fn event_doc(event: Event) -> EventDoc {
                 &json!({"oneOf": [schema_ref::<TeamForm>(), schema_ref::<WrappedForm>()]}),
             )),
             Some(status(Status::QUEUED)),
-            &["REMATCH_UNAVAILABLE"],
+            &["REMATCH_UNAVAILABLE", "GAME_UNKNOWN", "INVALID_RULESET"],
         ),
         Event::DeclineRematch => (
             Some(json!({
@@ -60,6 +61,18 @@ fn event_doc(event: Event) -> EventDoc {
             })),
             Some(status(Status::DECLINED)),
             &[],
+        ),
+        Event::SendPostBattleChat => (
+            Some(json!({
+                "type": "object",
+                "required": ["roomId", "text"],
+                "properties": {
+                    "roomId": schema_ref::<NanoIdText>(),
+                    "text": {"type": "string", "minLength": 1, "maxLength": chat::TEXT_CHARS_MAX},
+                },
+            })),
+            Some(status(chat::SENT)),
+            &["ROOM_NOT_FOUND"],
         ),
         Event::CancelMatchmaking => (None, Some(status(Status::CANCELED)), &[]),
         Event::Ready => (None, Some(status(Status::READY)), &["ROOM_NOT_FOUND"]),
@@ -159,6 +172,7 @@ fn push_schema(push: Push) -> Option<Value> {
             Some(error(&[Event::JoinMatchmaking.error_code(), "REMATCH_DECLINED"]))
         }
         Push::RematchOffers => Some(schema_ref::<RematchOffers>()),
+        Push::PostBattleChat => Some(schema_ref::<PostBattleChat<'static>>()),
         Push::PrivateRoomEvent => Some(schema_ref::<PrivateRoomEvent<'static>>()),
         Push::SessionOpened => Some(schema_ref::<SessionOpened<'static>>()),
         Push::SessionClosing => Some(schema_ref::<SessionClosing>()),
@@ -198,6 +212,7 @@ fn document() -> Value {
             "replaces": {"type": "string", "description": "With `extended`: the ids of this client's last sockets, separated by commas. If another socket has the session, the handshake is refused with `REPLACED`."},
             "resume": {"type": "string", "description": "With `extended`: asks for `missedMessages` in every scripted battle. It is `true`, or `<roomId>:<next>:<epoch>` if the client has that battle's messages before the `sequenceId` `next`."},
             "steps": {"type": "boolean", "description": "With `extended`: asks for one `battleStep` per step of a scripted battle, in place of its `battleEvent`s and `timerSnapshot`."},
+            "game": {"type": "string", "description": "The game for the requests that name none. Without it, the default game."},
             "seats": {"type": "integer", "description": "The largest number of players that the client can show. Without it, the client is refused any queue, room or battle that may not have two."},
             "lang": {"type": "string", "description": "A language tag. Texts are in English unless it is absent or Chinese."},
         },
@@ -358,6 +373,7 @@ fn schemas() -> Value {
     collect::<MissedMessages<'static>>(&mut found);
     collect::<BattleStep<'static>>(&mut found);
     collect::<RematchOffers>(&mut found);
+    collect::<PostBattleChat<'static>>(&mut found);
     collect::<PrivateRoomInfo<'static>>(&mut found);
     collect::<PrivateRoomEvent<'static>>(&mut found);
     collect::<serverv2_battle::arcadia::event::Event>(&mut found);

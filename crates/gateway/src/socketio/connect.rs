@@ -19,7 +19,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 
 use super::Gateway;
-use super::admission::{Identity, Origin, is_extended, resume, seats_shown, takes_steps};
+use super::admission::{Identity, Origin, game, is_extended, resume, seats_shown, takes_steps};
 use super::inbox::{InboundEvent, Inbox, InboxSender};
 use super::receive::subscribe;
 use crate::sockets::extended::SessionClosing;
@@ -190,6 +190,7 @@ impl Gateway {
                     is_extended,
                     takes_steps: is_extended && takes_steps(socket),
                     seats_shown: seats_shown(socket),
+                    game: game(socket),
                     resume: is_extended.then(|| resume(socket, &self.service.cluster)).flatten(),
                     state: ClientState::default(),
                 },

@@ -10,7 +10,7 @@ use serverv2_service::correspondence::WantedBattle;
 use serverv2_service::matchmaking::WantedQueue;
 use serverv2_service::{Error, Responder as _};
 
-use super::arguments::{REMATCH_OF, whole_team};
+use super::arguments::{GAME, REMATCH_OF, whole_team};
 use super::{EventRequest, Gateway, count};
 use crate::sockets::correspondence::Correspondence;
 use crate::sockets::wire::Status;
@@ -29,7 +29,9 @@ impl Gateway {
             Err(error) => return req.responder.fail(&error),
         };
         let rule_set = fields["ruleSetId"].as_str().map(str::to_owned);
-        let wanted = WantedQueue { rule_set, knows_rule_sets: is_wrapped(fields), rematch_of };
+        let game = named_game(fields).map(str::to_owned);
+        let wanted =
+            WantedQueue { game, rule_set, knows_rule_sets: is_wrapped(fields), rematch_of };
         let team = |pack: &PackRef| {
             SubmittedTeam::queued(
                 player,
@@ -90,11 +92,17 @@ fn wanted_battle(payload: &Json) -> Result<WantedBattle<'_>, Error> {
         rematch_of: rematch_of(payload)?,
         invitation: payload["invitation"].as_str(),
         invites: payload["invite"] == true,
+        game: named_game(payload),
         rule_set: payload["ruleSetId"].as_str(),
         team: &payload["team"],
         seats: count(&payload["seats"]),
         options: &payload["options"],
     })
+}
+
+/// Returns the `game` of a payload. A value that is no text is no game's id, and so does not get the default game.
+pub(super) fn named_game(payload: &Json) -> Option<&str> {
+    Some(&payload[GAME]).filter(|it| !it.is_null()).map(|it| it.as_str().unwrap_or("?"))
 }
 
 fn rematch_of(payload: &Json) -> Result<Option<RoomId>, Error> {

@@ -7,11 +7,14 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_base::events::Event;
-use serverv2_machine::{InPrivateRoom, PlayerId, PrivateRoomRejection, Reply, SessionKey};
+use serverv2_machine::{
+    GameId, InPrivateRoom, PlayerId, PrivateRoom, PrivateRoomRejection, Reply, SessionKey,
+};
 use serverv2_service::Error;
 use serverv2_service::private_rooms::{Readiness, RoomAction, RoomConfigUpdate, RoomEntry};
 
 pub use self::signals::SIGNAL_BYTES_MAX;
+use super::matchmaking::named_game;
 use super::{EventRequest, Gateway, count};
 use crate::sockets::private_rooms::{PrivateRoomInfo, SessionInfo, battle_mode};
 use crate::sockets::responder::Responder;
@@ -26,7 +29,8 @@ impl Gateway {
             Event::GetPrivateRoomInfo => match service.find_private_room(&req, code).await {
                 Ok(Some(room)) => {
                     let reader = room.member(session).map(|_| session);
-                    req.responder.success(PrivateRoomInfo::new(&room, reader));
+                    let game = self.shown_game(&req, &room);
+                    req.responder.success(PrivateRoomInfo::new(&room, reader, game));
                 }
                 found => req.responder.answer(found.map(|_| Json::Null)),
             },
@@ -76,7 +80,7 @@ impl Gateway {
             self.service.private_room_of(session)?;
         }
         Ok(match event {
-            Event::CreatePrivateRoom => RoomAction::Create(config()?),
+            Event::CreatePrivateRoom => RoomAction::Create(config()?.or_game(named_game(payload))),
             Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator => {
                 RoomAction::Join(RoomEntry {
                     code: payload["roomCode"].as_str().unwrap_or_default(),
@@ -164,10 +168,18 @@ impl Gateway {
         }
     }
 
+    /// Returns a room's game, for a client of the extended protocol.
+    fn shown_game(&self, req: &EventRequest, room: &PrivateRoom) -> Option<GameId> {
+        let game = || self.service.cluster.read(|it, _| it.game_id(Some(&room.config.rule_set)));
+        req.socket.is_extended.then(|| game().value)
+    }
+
     async fn current_private_room(&self, req: EventRequest) {
         let (room, socket) = (self.service.return_to_private_room(&req).await, &req.socket);
-        req.responder
-            .success(room.as_ref().map(|it| PrivateRoomInfo::new(it, Some(&socket.session))));
+        let info = room.as_ref().map(|room| {
+            PrivateRoomInfo::new(room, Some(&socket.session), self.shown_game(&req, room))
+        });
+        req.responder.success(info);
         // A page that is reloaded on the result of a battle shows an empty battle until it gets this event.
         if !socket.record_page_load()
             && !socket.is_extended

@@ -34,6 +34,8 @@ pub struct CorrespondenceBattle {
     /// The battle, for `openBattle`.
     #[schema(value_type = NanoIdText)]
     pub room_id: RoomId,
+    /// The battle's game.
+    pub game: String,
     /// The battle's rule set.
     pub rule_set_id: String,
     /// The player in the next seat.
@@ -85,6 +87,8 @@ pub struct CorrespondenceTicket {
     /// The ticket, for `cancelCorrespondence`.
     #[schema(value_type = NanoIdText)]
     pub ticket_id: NanoId,
+    /// The requested game.
+    pub game: String,
     /// The requested rule set.
     pub rule_set_id: String,
     /// The code for the friend, or null if the ticket is no invitation.
@@ -146,7 +150,8 @@ impl Correspondence {
             let result = game.end.as_ref().and_then(|_| machine.result_of(records, room_id));
             Some(CorrespondenceBattle {
                 room_id,
-                rule_set_id: game.rule_set.to_string(),
+                game: machine.game_id(Some(&game.rule_set)).to_string(),
+                rule_set_id: game.rule_set.name().to_owned(),
                 opponent_id: game.players[opponent],
                 opponent_name: name(opponent),
                 players: game
@@ -172,7 +177,7 @@ impl Correspondence {
         let tickets = machine.all_tickets_of(player).filter_map(|ticket| {
             let ticket_id = ticket.session.ticket_id()?;
             let invitation = ticket.is_invitation().then(|| invitation_code(player, ticket_id));
-            let rule_set_id = ticket.queue?.0.rule_set.to_string();
+            let rule_set = &ticket.queue?.0.rule_set;
             let rematch_of = ticket.rematch.map(|it| it.of);
             let host =
                 ticket.invitation.host.as_ref().and_then(|it| machine.ticket(it)).unwrap_or(ticket);
@@ -180,7 +185,8 @@ impl Correspondence {
             let missing_players = (seats > 2).then(|| seats.saturating_sub(guests + 1));
             Some(CorrespondenceTicket {
                 ticket_id,
-                rule_set_id,
+                game: machine.game_id(Some(rule_set)).to_string(),
+                rule_set_id: rule_set.name().to_owned(),
                 invitation,
                 rematch_of,
                 missing_players,

@@ -5,7 +5,7 @@ use serverv2_battle::engine::{ChoiceResult, TeamRejection};
 use serverv2_battle::replica::InputResult;
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{PrivateRoomRejection, Rejection};
-use serverv2_service::Error;
+use serverv2_service::{Error, GAME_RETIRED};
 use tracing::debug;
 
 use super::wire::{AckError, unavailable_error};
@@ -23,6 +23,16 @@ pub(crate) fn ack_error(event: Event, error: &Error) -> AckError {
         Error::NoPack => return from_rejection(event, &Rejection::NoPack),
         Error::Rejected(rejection) => return from_rejection(event, rejection),
         Error::Internal => (own, "INTERNAL_ERROR"),
+        Error::UnknownGame(unknown) => {
+            return AckError::new(Rejection::GameUnknown.code(), unknown.to_string());
+        }
+        Error::UnknownRuleSet(ids) => {
+            let text = format!(
+                "This game has no such rule set, but has {}. For another game, set `game`.",
+                ids.join(", ")
+            );
+            return AckError::new("INVALID_RULESET", text);
+        }
         Error::NoRuleSet => ("INVALID_RULESET", "规则集ID不能为空"),
         Error::IsCorrespondence => {
             (own, "This rule set is played by correspondence: use requestCorrespondence.")
@@ -85,6 +95,7 @@ fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
             rejection.code(),
             "No rematch is possible: your opponent has declined or left, or the battle ended too long ago.",
         ),
+        _ if *rejection == Rejection::GameUnknown => AckError::new(rejection.code(), GAME_RETIRED),
         Event::JoinMatchmaking | Event::CancelMatchmaking => in_queue(event, rejection),
         Event::Ready
         | Event::SubmitPlayerSelection

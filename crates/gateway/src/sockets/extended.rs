@@ -17,6 +17,10 @@ pub(crate) struct SessionOpened<'a> {
     pub(crate) session_id: &'a str,
     /// Whether the session is in the queue.
     pub(crate) is_queued: bool,
+    /// The game of that queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) game: Option<&'a str>,
     /// The rule set of that queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -100,7 +104,7 @@ impl<'a> BattleDetails<'a> {
             room_id,
             players,
             is_correspondence: setup.clocks.is_correspondence(),
-            keeps_seats: setup.clocks.keep_seats(),
+            keeps_seats: setup.keeps_seats(),
         }
     }
 }

@@ -9,8 +9,8 @@ use serde_json::value::RawValue;
 use serverv2_base::language::Language;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
-    Member, NanoId, PlayerId, PrivateRoom, PrivateRoomConfig, PrivateRoomStage, RoomId, Seat,
-    SeatRange, SessionKey,
+    GameId, Member, NanoId, PlayerId, PrivateRoom, PrivateRoomConfig, PrivateRoomStage, RoomId,
+    Seat, SeatRange, SessionKey,
 };
 use utoipa::ToSchema;
 
@@ -57,6 +57,10 @@ pub(crate) struct ConfigInfo<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<NanoIdText>, nullable = false)]
     host_player_id: Option<PlayerId>,
+    /// The room's game, for a client of the extended protocol.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false)]
+    game: Option<GameId>,
     rule_set_id: &'a str,
     max_players: usize,
     /// Absent if the rule set is for exactly two.
@@ -237,7 +241,11 @@ impl PrivateRoomEvent<'_> {
 
 impl<'a> PrivateRoomInfo<'a> {
     /// Builds the view for this session, or for a non-member if `viewer` is `None`.
-    pub(crate) fn new(private_room: &'a PrivateRoom, viewer: Option<&SessionKey>) -> Self {
+    pub(crate) fn new(
+        private_room: &'a PrivateRoom,
+        viewer: Option<&SessionKey>,
+        game: Option<GameId>,
+    ) -> Self {
         let shows_teams =
             viewer.is_some() && private_room.stage == PrivateRoomStage::FightsAmongPeers;
         let shows_seats = private_room.shows_seats();
@@ -254,7 +262,7 @@ impl<'a> PrivateRoomInfo<'a> {
         };
         let info = Self {
             id: private_room.id,
-            config: ConfigInfo::new(private_room, &private_room.config),
+            config: ConfigInfo::new(private_room, &private_room.config, game),
             players: private_room.players.iter().zip(private_room.seats()).map(player).collect(),
             spectators: private_room
                 .spectators
@@ -297,14 +305,19 @@ impl<'a> PrivateRoomInfo<'a> {
 }
 
 impl<'a> ConfigInfo<'a> {
-    fn new(private_room: &'a PrivateRoom, config: &'a PrivateRoomConfig) -> Self {
+    fn new(
+        private_room: &'a PrivateRoom,
+        config: &'a PrivateRoomConfig,
+        game: Option<GameId>,
+    ) -> Self {
         let raw = |text: &'a Option<std::sync::Arc<str>>| {
             text.as_deref().and_then(|text| serde_json::from_str(text).ok())
         };
         Self {
             room_code: private_room.code.as_str(),
             host_player_id: Some(private_room.host),
-            rule_set_id: config.rule_set.as_str(),
+            game,
+            rule_set_id: config.rule_set.name(),
             max_players: config.terms.seats.max(),
             min_players: (config.terms.seats != SeatRange::default())
                 .then(|| config.terms.seats.min()),

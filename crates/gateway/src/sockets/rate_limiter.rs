@@ -31,6 +31,9 @@ pub const OVERRUN_EVENTS_MAX: u32 = 64;
 /// that.
 const WARN_BELOW: f64 = 0.2;
 
+/// A player's limit on chat after a battle, unless the settings have one. Each text goes to all nodes.
+const CHAT_RATE: EventRate = EventRate { per_second: 1, burst: 10, overruns_max: 10 };
+
 /// A rate limit for events.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct EventRate {
@@ -177,8 +180,9 @@ impl RateLimiters {
     pub(crate) fn new(
         player: EventRate,
         address: EventRate,
-        events: Vec<(Event, EventRate)>,
+        mut events: Vec<(Event, EventRate)>,
     ) -> Self {
+        events.push((Event::SendPostBattleChat, CHAT_RATE));
         Self { player, address, events, table: Mutex::default() }
     }
 

@@ -47,12 +47,14 @@ impl Socket for LocalSocket {
             self.push(Push::MatchmakingError, &Envelope::<()>::Error(error));
         };
         match notice {
-            Notice::SessionOpened(ticket, epoch) => {
+            Notice::SessionOpened(queued, epoch) => {
+                let (ticket, game) = queued.unzip();
                 let opened = SessionOpened {
                     session_id: self.session.session.as_str(),
                     is_queued: ticket.is_some(),
                     epoch: epoch.map(str::to_owned),
-                    rule_set_id: ticket.and_then(|it| it.queue).map(|(it, _)| it.rule_set.as_str()),
+                    game: game.map(|it| it.as_str()),
+                    rule_set_id: ticket.and_then(|it| it.queue).map(|(it, _)| it.rule_set.name()),
                     rematch_of: ticket.and_then(|it| it.rematch).map(|it| it.of),
                 };
                 self.push(Push::SessionOpened, &opened);
@@ -60,8 +62,9 @@ impl Socket for LocalSocket {
             Notice::Replaced => closing(SessionClosing::REPLACED),
             Notice::Banned(ban) => closing(SessionClosing::banned(ban)),
             Notice::Erased => closing(SessionClosing::ERASED),
-            Notice::Matched(room_id, id, name) => {
-                let data = Some(MatchSuccess { room_id, opponent: Opponent { id, name } });
+            Notice::Matched(room_id, game, id, name) => {
+                let game = self.is_extended.then_some(game.as_str());
+                let data = Some(MatchSuccess { room_id, game, opponent: Opponent { id, name } });
                 self.push(Push::MatchSuccess, &Envelope::Success { data });
             }
             Notice::Entered(room, setup) => {

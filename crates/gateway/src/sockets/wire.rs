@@ -20,7 +20,9 @@ pub(crate) fn unavailable_error(event: Event) -> AckError {
             AckError::new("VALIDATION_ERROR", "Failed to add to matchmaking queue")
         }
         Event::CancelMatchmaking => AckError::new("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"),
-        Event::DeclineRematch => AckError::new(event.error_code(), "CLUSTER_UNAVAILABLE"),
+        Event::DeclineRematch | Event::SendPostBattleChat => {
+            AckError::new(event.error_code(), "CLUSTER_UNAVAILABLE")
+        }
         other if other.is_private_room_event() || other.is_correspondence_event() => {
             AckError::new(other.error_code(), "CLUSTER_UNAVAILABLE")
         }
@@ -125,6 +127,10 @@ impl Status {
 pub(crate) struct MatchSuccess<'a> {
     #[schema(value_type = NanoIdText)]
     pub(crate) room_id: RoomId,
+    /// The battle's game, for a client of the extended protocol.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) game: Option<&'a str>,
     /// The player in the next seat.
     pub(crate) opponent: Opponent<'a>,
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serverv2_base::system::cpu;
 use serverv2_battle::host::{Activity, BattleHost};
 use serverv2_gateway::health::Health;
-use serverv2_machine::{Command, LimitBattles, NodeId, PackRef};
+use serverv2_machine::{Command, LimitBattles, NodeId};
 use serverv2_platform::{GroupCpu, shares};
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::{Instant, sleep_until};
@@ -134,7 +134,7 @@ impl Pressure {
             .read(|machine, _| {
                 (
                     machine.battles_at(self.cluster.node()),
-                    machine.active_pack().is_some_and(PackRef::is_scripted),
+                    machine.game(None).is_ok_and(|game| game.pack.is_scripted()),
                 )
             })
             .value;

@@ -22,6 +22,7 @@ use serverv2_battle::manifest::PackError;
 use serverv2_battle::scripted::pack::LocalPack;
 use serverv2_battle::scripted::{self, pack};
 use serverv2_config::Settings;
+use serverv2_machine::{GameId, Machine};
 use serverv2_rules::author::{save_recorded, with_sources};
 use serverv2_rules::workbench::{PackHooks, Scene, SceneError, Workbench, WorkbenchError};
 use serverv2_rules::{Bundle, Limits};
@@ -158,17 +159,22 @@ async fn watch_rules(
 /// Activates these rules for new battles.
 pub(crate) async fn activate(app: &Arc<App>, local: LocalPack) {
     let (engines, bundle) = (app.engines.clone(), local.bundle.clone());
+    let game = GameId::of_pack(&bundle.id);
     let loaded = tokio::task::spawn_blocking(move || engines.load_rules(&bundle)).await;
     // The page already shows any error in the rules.
     let Ok(Ok(pack)) = loaded else { return };
     app.engines.set_local([(pack.clone(), local)]);
-    if app.cluster.read(|machine, _| machine.active_pack() == Some(&pack)).value {
+    let is_active = |machine: &Machine| {
+        let default = machine.game(None);
+        default.is_ok_and(|it| it.pack == pack && (it.id == game || !machine.has_named_games()))
+    };
+    if app.cluster.read(|machine, _| is_active(machine)).value {
         return;
     }
-    if let Err(error) = packs::store(app, &pack, &|_| {}).await {
+    if let Err(error) = packs::store(app, &pack).await {
         return warn!(%pack, %error, "failed to store the new rules");
     }
-    match app.cluster.activate_pack(pack.clone()).await {
+    match packs::games::make_default(app, &game, &pack).await {
         Ok(()) => info!(%pack, "new battles use the new rules"),
         Err(error) => warn!(%pack, %error, "failed to activate the new rules"),
     }

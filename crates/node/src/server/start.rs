@@ -125,7 +125,8 @@ async fn assemble(
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
     bounds::start(&settings);
     tokio::spawn(packs::engines::watch(cluster.clone()));
-    tokio::spawn(packs::run(cluster.clone(), engines.clone(), settings.data_dir.clone()));
+    let has_offered = packs::games::offer_first(&cluster, &engines).await;
+    tokio::spawn(packs::run(cluster.clone(), engines.clone(), has_offered));
     let history = Arc::<History>::default();
     let secret = signing_secret(&settings)?;
     let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.verification_secrets()));
@@ -236,6 +237,7 @@ async fn assemble(
         metrics: Arc::default(),
         history,
     }));
+    packs::games::replace_lost_packs(&app).await;
     erasure::start(app.clone(), was_restored).await;
     app.readiness.set_ready(can_serve(&app.cluster));
     tokio::spawn(watch_readiness(app.clone()));

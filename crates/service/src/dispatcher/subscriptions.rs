@@ -99,10 +99,10 @@ impl Dispatcher {
     fn notify_session(&self, local: &Arc<dyn Socket>) {
         let epoch = local.resume.as_ref().map(|_| Resume::epoch(&self.cluster));
         self.cluster.read(|machine, _| {
-            local.notify(Notice::SessionOpened(
-                machine.ticket(&local.session).as_ref(),
-                epoch.as_deref(),
-            ));
+            let ticket = machine.ticket(&local.session);
+            let game = machine.game_id(ticket.as_ref().and_then(|it| Some(&it.queue?.0.rule_set)));
+            let queued = ticket.as_ref().map(|ticket| (ticket, &game));
+            local.notify(Notice::SessionOpened(queued, epoch.as_deref()));
         });
     }
 

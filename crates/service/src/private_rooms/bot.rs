@@ -70,15 +70,14 @@ impl Service {
             }
             sleep(POLL_INTERVAL).await;
         };
-        let is_correspondence = self.active_pack().await.is_some_and(|active| {
-            let rule_set = active.engine.rule_sets().get(private_room.config.rule_set.as_str());
-            rule_set.is_some_and(|it| it.clocks().is_correspondence())
-        });
+        let active = self.active_pack_of(&private_room.config.rule_set).await?;
+        let rule_set = active.engine.rule_sets().get(private_room.config.rule_set.name());
+        let is_correspondence = rule_set.is_some_and(|it| it.clocks().is_correspondence());
         let has_bots = self.settings.pages.play || self.settings.pages.bots > 0;
         if !has_bots || private_room.config.is_among_peers || is_correspondence {
             return Err(Error::NoBot);
         }
-        let bot = self.hire_bot().await.ok_or(Error::NoBot)?;
+        let bot = self.hire_bot(&active).await.ok_or(Error::NoBot)?;
         let seated = self.prepare_bot(&private_room, &bot.session, team).await;
         // A bot without a team leaves by itself.
         tokio::spawn(bot.run());

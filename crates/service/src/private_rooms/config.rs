@@ -16,6 +16,8 @@ const TRANSPORTS: [&str; 4] = ["auto", "webrtc", "webtransport", "relay"];
 #[derive(Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RoomConfigUpdate {
+    /// The id of a new room's game. A room keeps its game.
+    pub(super) game: Option<String>,
     rule_set_id: Option<String>,
     is_private: Option<bool>,
     password: Option<String>,
@@ -38,6 +40,11 @@ impl RoomConfigUpdate {
         Self::deserialize(payload).map_err(|error| Error::Config(error.to_string()))
     }
 
+    /// Sets the game, unless the configuration names one.
+    pub fn or_game(self, game: Option<&str>) -> Self {
+        Self { game: self.game.or_else(|| game.map(str::to_owned)), ..self }
+    }
+
     /// Returns whether a rule set is given, even if it is the current one.
     pub(super) fn has_rule_set(&self) -> bool {
         self.rule_set_id.is_some()
@@ -48,12 +55,12 @@ impl RoomConfigUpdate {
         self,
         existing: Option<&PrivateRoomConfig>,
         key: &CodeKey,
-        rule_set: impl Fn(Option<&str>) -> RuleSetId,
+        rule_set: impl Fn(Option<&str>) -> Result<RuleSetId, Error>,
     ) -> Result<PrivateRoomConfig, Error> {
         let rules = match self.rule_set_id.as_deref() {
             Some("") => return Err(Error::NoRuleSet),
-            Some(id) => rule_set(Some(id)),
-            None => existing.map_or_else(|| rule_set(None), |it| it.rule_set.clone()),
+            Some(id) => rule_set(Some(id))?,
+            None => existing.map_or_else(|| rule_set(None), |it| Ok(it.rule_set.clone()))?,
         };
         let is_private =
             self.is_private.unwrap_or_else(|| existing.is_some_and(|it| it.is_private));
@@ -113,7 +120,7 @@ mod tests {
     ) -> Result<PrivateRoomConfig, Error> {
         let key = CodeKey::new(&Secret::new("secret"));
         RoomConfigUpdate::read(payload)?
-            .config(existing, &key, |id| id.unwrap_or("default").parse().unwrap())
+            .config(existing, &key, |id| Ok(id.unwrap_or("default").parse().unwrap()))
     }
 
     #[test]

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
-use serverv2_battle::rulesets::RuleSets;
 use serverv2_machine::{
     Added, CheckedTeam, Command, PrivateRoom, RuleSetChoice, RuleSetId, SessionKey,
     StartCheckedPrivateRoom, StartPrivateRoom, Terms,
@@ -30,7 +29,7 @@ impl Service {
         team: &Json,
         purpose: TeamPurpose,
     ) -> Result<Arc<str>, Error> {
-        let active = self.active_pack().await.ok_or(Error::NoPack)?;
+        let active = self.active_pack_of(&private_room.config.rule_set).await?;
         let candidate = to_candidate(&active, private_room, session, team, purpose)?;
         terms_of(&active, private_room).await?.admit(candidate, purpose).await.map_err(Error::Team)
     }
@@ -42,32 +41,13 @@ impl Service {
         session: &SessionKey,
         &Readiness { team, is_ready, as_host }: &Readiness<'_>,
     ) -> Result<Option<Arc<str>>, Error> {
-        let needs_none = |active| is_teamless(&active, private_room);
-        if team.is_null() && !(is_ready && self.active_pack().await.is_some_and(needs_none)) {
+        let active = || self.active_pack_of(&private_room.config.rule_set);
+        if team.is_null() && !(is_ready && is_teamless(&active().await?, private_room)) {
             return Ok(None);
         }
         let team =
             self.private_room_team(private_room, session, team, purpose(private_room)).await?;
         Ok((private_room.host != session.player || as_host).then_some(team))
-    }
-
-    /// Returns the terms of a room with this rule set, if the host's client can show its battles.
-    pub(super) async fn room_terms(
-        &self,
-        socket: &Client,
-        (rule_set, is_among_peers): (&RuleSetId, bool),
-        options: Option<&Json>,
-    ) -> Result<Terms, Error> {
-        // Browsers that run the battle themselves have their own rules.
-        let Some(active) = self.active_pack().await.filter(|_| !is_among_peers) else {
-            return Ok(Terms::default());
-        };
-        let terms = active.resolve(RuleSetChoice::Named(rule_set.clone()));
-        let terms =
-            terms.or_else(|_| active.resolve(RuleSetChoice::Default)).map_err(Error::Team)?;
-        let (terms, _) = terms.with_options(options).await.map_err(Error::Config)?.for_room();
-        socket.check_range(terms.seats).map_err(Error::CannotShow)?;
-        Ok(terms)
     }
 
     /// Builds the command that starts a room's battle. All teams are validated again against one pack, because the pack
@@ -79,7 +59,7 @@ impl Service {
         session: &SessionKey,
         host_team: Option<&Json>,
     ) -> Result<Command, Error> {
-        let active = self.active_pack().await.ok_or(Error::NoPack)?;
+        let active = self.active_pack_of(&private_room.config.rule_set).await?;
         let (mut team, mut others) = (None, Vec::new());
         let (resolved, purpose) = (terms_of(&active, private_room).await?, purpose(private_room));
         // Otherwise the state machine rejects the command and gives the reason.
@@ -126,14 +106,32 @@ impl Service {
             terms: Added(terms),
             rules: Added(rules),
         };
-        Ok(StartCheckedPrivateRoom { start, pack: active.pack.clone(), others }.into())
+        Ok(StartCheckedPrivateRoom { start, pack: active.game.pack.clone(), others }.into())
+    }
+}
+
+impl ActivePack {
+    /// Returns the stored id of the rule set that applies to a room whose host has asked for this one.
+    pub(super) fn room_rule_set(&self, id: Option<&str>) -> Result<RuleSetId, Error> {
+        Ok(self.resolve(self.choice(id, true)?).map_err(Error::Team)?.queue().rule_set)
     }
 
-    /// Returns a function that resolves a room's optional rule set ID to the rule set that applies.
-    pub(super) async fn rule_set_resolver(&self) -> impl Fn(Option<&str>) -> RuleSetId + use<> {
-        let active = self.active_pack().await;
-        let rule_sets = active.map_or_else(RuleSets::default, |it| it.engine.rule_sets().clone());
-        move |id| rule_sets.get_or_default(id).queue().rule_set
+    /// Returns the terms of a room with this rule set, if the host's client can show its battles.
+    pub(super) async fn room_terms(
+        &self,
+        socket: &Client,
+        (rule_set, is_among_peers): (&RuleSetId, bool),
+        options: Option<&Json>,
+    ) -> Result<Terms, Error> {
+        // Browsers that run the battle themselves have their own rules.
+        if is_among_peers {
+            return Ok(Terms::default());
+        }
+        let terms = self.resolve(RuleSetChoice::Named(rule_set.clone()));
+        let terms = terms.or_else(|_| self.resolve(RuleSetChoice::Default)).map_err(Error::Team)?;
+        let (terms, _) = terms.with_options(options).await.map_err(Error::Config)?.for_room();
+        socket.check_range(terms.seats).map_err(Error::CannotShow)?;
+        Ok(terms)
     }
 }
 

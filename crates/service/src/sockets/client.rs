@@ -31,6 +31,8 @@ pub struct Client {
     pub takes_steps: bool,
     /// The largest number of seats that the client can show, or 0 if it knows only battles of two.
     pub seats_shown: usize,
+    /// The game of the requests that name none, if the client has chosen one.
+    pub game: Option<String>,
     /// Set if the client asked for the messages that it misses.
     pub resume: Option<Resume>,
     /// Starts as its default.
@@ -93,6 +95,11 @@ pub(crate) enum Spectating {
 }
 
 impl Client {
+    /// Returns the game that a request has named, or else the connection's. `None` is the default game.
+    pub(crate) fn game_or_own<'a>(&'a self, named: Option<&'a str>) -> Option<&'a str> {
+        [named, self.game.as_deref()].into_iter().flatten().find(|it| !it.is_empty())
+    }
+
     /// Checks that the client can show a battle with any of these numbers of seats. The error is the text for its player.
     pub(crate) fn check_range(&self, seats: SeatRange) -> Result<(), String> {
         if seats == SeatRange::default() || seats.max() <= self.seats_shown {

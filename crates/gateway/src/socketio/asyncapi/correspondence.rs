@@ -19,6 +19,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 "The request waits for up to 30 days, also while its player is offline.",
             ),
             Some(json!({"type": "object", "properties": {
+                "game": {"type": "string", "description": "Defaults to the connection's game. An invitation or a rematch has its own."},
                 "ruleSetId": {"type": "string", "description": "Defaults to the first correspondence rule set."},
                 "team": {"description": "The team, if the game has teams."},
                 "invite": {"type": "boolean", "description": "Waits for a friend instead of for any opponent."},
@@ -38,6 +39,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 "INVALID_CONFIG",
                 "TEAM_VALIDATION_FAILED",
                 "GAMES_FULL",
+                "GAME_UNKNOWN",
                 "INVITATION_NOT_FOUND",
                 "OWN_INVITATION",
                 "REMATCH_UNAVAILABLE",

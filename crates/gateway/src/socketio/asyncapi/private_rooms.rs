@@ -245,6 +245,10 @@ fn config() -> Value {
     object(
         &[],
         &[
+            (
+                "game",
+                json!({"type": "string", "description": "Only for a new room. Defaults to the connection's game."}),
+            ),
             ("ruleSetId", text()),
             (
                 "options",

@@ -39,7 +39,7 @@ pub(super) fn for_event(event: Event) -> EventText {
              rejected if the payload is not a valid team (`Invalid player data: …`), if the team has another \
              player's id (`PLAYER_ID_MISMATCH`), or if it uses unknown species, skills or marks (`Failed to \
              validate player data`).\n\nWith scripted rules, send `{\"team\": …}` with an optional `ruleSetId`. The \
-             team is null if the rules have no teams.",
+             team is null if the rules have no teams. Any payload can name its `game`.",
         ),
         Event::CancelMatchmaking => (
             "Leave the queue.",
@@ -49,6 +49,10 @@ pub(super) fn for_event(event: Event) -> EventText {
             "Decline the offer of a rematch.",
             "Also succeeds if it no longer exists. To accept it, send `rematchOf` with `joinMatchmaking` or \
              `requestCorrespondence`.",
+        ),
+        Event::SendPostBattleChat => (
+            "Send a text to the players of a scripted battle that has ended.",
+            "For one hour after the end. Those who are connected get `postBattleChat`, and nothing is stored.",
         ),
         Event::Ready => (
             "Mark this player as ready for the battle.",
@@ -189,6 +193,10 @@ pub(super) fn for_push(push: Push) -> EventText {
             "A step of a scripted battle: its messages, this player's choices and the clocks.",
             "Only for a player whose handshake has `extended` and `steps`. It replaces the step's `battleEvent`s and \
              `timerSnapshot`, and precedes the ack of the choice that caused it.",
+        ),
+        Push::PostBattleChat => (
+            "A player's text after the end of a battle.",
+            "Its sender gets it too, but no player with a block between them.",
         ),
         Push::RematchOffers => (
             "The rematches that other players offer.",

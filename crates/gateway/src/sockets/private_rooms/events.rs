@@ -1,6 +1,7 @@
 //! The events that a member gets for a change of their private room.
 
-use serverv2_machine::{PrivateRoom, PrivateRoomChanged, PrivateRoomNotice, SessionKey};
+use serverv2_machine::{GameId, PrivateRoomChanged, PrivateRoomNotice, SessionKey};
+use serverv2_service::GAME_RETIRED;
 
 use super::{ConfigInfo, MemberInfo, PrivateRoomEvent, PrivateRoomInfo, ResultInfo};
 
@@ -11,25 +12,27 @@ pub(crate) fn events_for<'a>(
     is_extended: bool,
 ) -> Vec<PrivateRoomEvent<'a>> {
     let private_room = &*changed.private_room;
+    let game = is_extended.then_some(&changed.game);
     let mut events: Vec<_> =
-        changed.events.iter().filter_map(|news| event(private_room, news, to)).collect();
+        changed.events.iter().filter_map(|news| event(changed, news, to, game)).collect();
     // A second update that shows the room as started would restart the battle in the built-in game's clients.
     let may_update = private_room.is_waiting()
         || changed.events.contains(&PrivateRoomNotice::Started)
         || is_extended;
     let sends_update = may_update && !changed.is_closed() && private_room.member(to).is_some();
-    events.extend(
-        sends_update
-            .then(|| PrivateRoomEvent::RoomUpdate(PrivateRoomInfo::new(private_room, Some(to)))),
-    );
+    events.extend(sends_update.then(|| {
+        PrivateRoomEvent::RoomUpdate(PrivateRoomInfo::new(private_room, Some(to), game.cloned()))
+    }));
     events
 }
 
 fn event<'a>(
-    private_room: &'a PrivateRoom,
+    changed: &'a PrivateRoomChanged,
     news: &'a PrivateRoomNotice,
     to: &SessionKey,
+    game: Option<&GameId>,
 ) -> Option<PrivateRoomEvent<'a>> {
+    let private_room = &*changed.private_room;
     Some(match news {
         // The member who joined would otherwise see themselves twice.
         PrivateRoomNotice::PlayerJoined(session) | PrivateRoomNotice::SpectatorJoined(session)
@@ -62,12 +65,12 @@ fn event<'a>(
             PrivateRoomEvent::SpectatorSwitchedToPlayer { player_id: *player }
         }
         PrivateRoomNotice::Configured { before, by } => PrivateRoomEvent::RoomConfigChanged {
-            old_config: ConfigInfo::new(private_room, before),
-            new_config: ConfigInfo::new(private_room, &private_room.config),
+            old_config: ConfigInfo::new(private_room, before, game.cloned()),
+            new_config: ConfigInfo::new(private_room, &private_room.config, game.cloned()),
             changed_by: *by,
         },
         PrivateRoomNotice::RuleSetChanged { rule_set, by } => {
-            PrivateRoomEvent::RuleSetChanged { rule_set_id: rule_set.as_str(), changed_by: *by }
+            PrivateRoomEvent::RuleSetChanged { rule_set_id: rule_set.name(), changed_by: *by }
         }
         PrivateRoomNotice::HostChanged { from, to, is_inherited } => {
             PrivateRoomEvent::HostTransferred {
@@ -79,17 +82,19 @@ fn event<'a>(
         PrivateRoomNotice::BattleEnded(result) => {
             PrivateRoomEvent::BattleFinished { battle_result: ResultInfo::from(result) }
         }
-        // The room update already reports this.
-        PrivateRoomNotice::Started => return None,
-        PrivateRoomNotice::Closed => {
-            PrivateRoomEvent::RoomClosed { reason: close_reason(private_room) }
-        }
+        // The room update and the reason for closing already report these.
+        PrivateRoomNotice::Started | PrivateRoomNotice::GameRetired => return None,
+        PrivateRoomNotice::Closed => PrivateRoomEvent::RoomClosed { reason: close_reason(changed) },
     })
 }
 
-/// Returns the reason for closing. A room that still has a player was closed for inactivity.
-fn close_reason(private_room: &PrivateRoom) -> &'static str {
-    if private_room.member_of(private_room.host).is_none() || private_room.players.is_empty() {
+/// Returns the reason for closing. A room that still has its game and a player was closed for inactivity.
+fn close_reason(changed: &PrivateRoomChanged) -> &'static str {
+    let private_room = &changed.private_room;
+    if changed.events.contains(&PrivateRoomNotice::GameRetired) {
+        GAME_RETIRED
+    } else if private_room.member_of(private_room.host).is_none() || private_room.players.is_empty()
+    {
         "房间为空"
     } else {
         "房间已过期"
