@@ -98,6 +98,7 @@ impl ClusterSpec {
 /// The nodes, links and Redis of one run.
 pub(crate) struct Cluster {
     pub(crate) spec: ClusterSpec,
+    packs: PathBuf,
     nodes: Vec<tokio::sync::Mutex<Node>>,
     addresses: Vec<SocketAddr>,
     /// Node id at each index. It changes when the node's directory is wiped.
@@ -112,6 +113,11 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
+    /// Returns the directory of the pack at this index of the run's games.
+    pub(crate) fn pack_dir(&self, index: usize) -> PathBuf {
+        game::pack_dir(&self.packs, &self.spec.games, index)
+    }
+
     /// Starts the cluster on empty directories and waits until all nodes are ready.
     pub(crate) async fn start(
         spec: ClusterSpec,
@@ -169,6 +175,7 @@ impl Cluster {
         let ids = Mutex::new((1..).take(spec.nodes).collect());
         let cluster = Self {
             spec,
+            packs,
             nodes,
             addresses,
             ids,

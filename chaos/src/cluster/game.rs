@@ -1,7 +1,7 @@
 //! Games with scripted rules: the project's examples, `blitz.js` and `rounds.js`, which nodes load as packs.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ impl Game {
     pub(crate) const BLITZ: [Self; 2] = [Self::Blitz, Self::BlitzState];
     pub(crate) const ROUNDS: [Self; 2] = [Self::Rounds, Self::RoundsState];
 
-    /// Returns the game's directory name, which is also its pack id.
+    /// Returns the game's directory name.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Blitz => "blitz",
@@ -136,13 +136,25 @@ fn ask_nodejs(expression: &str) -> Result<String, HarnessError> {
     Ok(run(Command::new("node").args(["-p", &text]), "")?.trim().to_owned())
 }
 
-/// Builds the games' packs in the given directory. A new cluster activates the first one, which gets the tables.
+/// Returns the directory of the pack at this index of a run's games.
+pub(super) fn pack_dir(dir: &Path, games: &[Game], index: usize) -> PathBuf {
+    dir.join(format!("{}-{}", index + 1, games.get(index).map_or("built-in", |game| game.name())))
+}
+
+/// Builds the games' packs in the given directory. A new cluster activates the first one, which gets the tables. All have
+/// its id, so that the server takes them for versions of one game, with one queue and one rating.
 pub(super) fn pack(games: &[Game], tables: &[Table], dir: &Path) -> Result<(), HarnessError> {
     // Nodes load packs in the order of their directory names.
-    for (number, game) in (1..).zip(games) {
-        game.pack(&dir.join(format!("{number}-{}", game.name())))?;
+    for (index, game) in games.iter().enumerate() {
+        let pack = pack_dir(dir, games, index);
+        game.pack(&pack)?;
+        let (file, operation) = (pack.join("pack.json"), "set the id of a pack");
+        let mut manifest: serde_json::Value =
+            serde_json::from_slice(&fs::read(&file).context(operation)?).context(operation)?;
+        manifest["id"] = games[0].name().into();
+        fs::write(file, manifest.to_string()).context(operation)?;
     }
-    let first = dir.join(format!("1-{}", games.first().map_or("built-in", |game| game.name())));
+    let first = pack_dir(dir, games, 0);
     if games.is_empty() && !tables.is_empty() {
         copy_built_in_pack(&first).context("copy the built-in pack")?;
     }
@@ -156,12 +168,12 @@ mod tests {
     #[test]
     fn pack_dirs_follow_the_order_of_the_games() {
         let dir = tempfile::tempdir().expect("create a directory");
-        pack(&[Game::Harbour, Game::Harbour], &[], dir.path()).expect("the example's rules exist");
-        for name in ["1-harbour", "2-harbour"] {
+        pack(&[Game::Harbour, Game::Rounds], &[], dir.path()).expect("the example's rules exist");
+        for name in ["1-harbour", "2-rounds"] {
             let manifest = fs::read_to_string(dir.path().join(name).join("pack.json"));
             let manifest: serde_json::Value =
                 serde_json::from_str(&manifest.expect("the manifest exists")).expect("JSON");
-            assert_eq!(manifest["id"], "harbour", "operators refer to the pack by this id");
+            assert_eq!(manifest["id"], "harbour", "the packs are versions of one game");
             let rules = manifest["rules"].as_str().expect("the manifest names its rules");
             assert!(dir.path().join(name).join(rules).is_file());
         }

@@ -54,6 +54,8 @@ impl Cluster {
         let mut command = tokio::process::Command::new(&self.spec.binary);
         command.args(args).args(["--timeout", seconds, "--data-dir"]).arg(dir);
         command.env_clear().stdin(Stdio::null()).kill_on_drop(true);
+        // `deploy` checks a pack in its engine, which may be Node.js.
+        command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         let operation = format!("serverv2 {}, on node {}", args.join(" "), self.id(index));
         let output = tokio::time::timeout(COMMAND_TIMEOUT, command.output()).await;
         let output = output.context(&operation)?.context(&operation)?;

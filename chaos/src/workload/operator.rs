@@ -74,7 +74,8 @@ impl Operator {
     async fn activate(&mut self, pack: &str) -> bool {
         let node = self.client.random_node();
         let op = self.client.invoke(node, Call::Activate { pack: pack.to_owned() });
-        let command = ["cluster", "activate-pack", pack];
+        let dir = self.client.context.cluster.pack_dir(self.current_game).display().to_string();
+        let command = ["deploy", &dir];
         let result = match self.client.context.cluster.command(node, &command).await {
             Ok(_) => OpResult::ok(Value::Null),
             Err(error) => OpResult::unknown(error.to_string()),
