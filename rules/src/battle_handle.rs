@@ -46,6 +46,8 @@ struct Request<'a, O> {
     seats: Option<usize>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     lenient: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    muted: bool,
     #[serde(flatten)]
     context: &'a RulesContext<'a>,
 }
@@ -69,6 +71,7 @@ pub struct BattleHandle {
     /// The number of seats, if the pack declares a range.
     seats: Option<usize>,
     is_lenient: bool,
+    is_muted: bool,
     slot: Option<Arc<WorkerSlot>>,
     history: History,
     /// Whether the runner has another state than the history leads to.
@@ -106,6 +109,7 @@ impl BattleHandle {
             battle,
             seats: None,
             is_lenient: false,
+            is_muted: false,
             slot: None,
             history: History::default(),
             is_stale: false,
@@ -135,6 +139,13 @@ impl BattleHandle {
     #[must_use]
     pub fn lenient(mut self, is_lenient: bool) -> Self {
         self.is_lenient = is_lenient;
+        self
+    }
+
+    /// Sets whether the rules' console output is skipped, and with it the warnings that quote an exception.
+    #[must_use]
+    pub fn muted(mut self, is_muted: bool) -> Self {
+        self.is_muted = is_muted;
         self
     }
 
@@ -379,9 +390,10 @@ impl BattleHandle {
         context: &RulesContext<'_>,
     ) -> Result<String, RulesError> {
         let (battle, seats, lenient) = (self.battle, self.seats, self.is_lenient);
-        serde_json::to_string(&Request { command, battle, seats, lenient, context }).map_err(
-            |error| RulesError::RunnerLost(format!("request could not be serialised: {error}")),
-        )
+        let request = Request { command, battle, seats, lenient, muted: self.is_muted, context };
+        serde_json::to_string(&request).map_err(|error| {
+            RulesError::RunnerLost(format!("request could not be serialised: {error}"))
+        })
     }
 
     /// Builds the request without views and checks, which a replay does not need.

@@ -136,6 +136,9 @@ pub struct RulesReply {
     pub refused: Option<String>,
     /// The console output of the rules.
     pub log: Vec<String>,
+    /// The exceptions that have not failed the call.
+    #[serde(default)]
+    pub caught: Vec<CaughtException>,
     /// Probable mistakes in what the rules returned, each naming the function. The battle can continue.
     #[serde(default)]
     pub warnings: Vec<String>,
@@ -145,6 +148,36 @@ pub struct RulesReply {
     /// The results of the author's checks, if requested.
     #[serde(default)]
     pub broken: Option<StateChecks>,
+}
+
+/// An exception that the host has caught, or that the rules have passed to `console.error`.
+#[derive(Debug, Deserialize)]
+pub struct CaughtException {
+    message: String,
+    stack: String,
+}
+
+impl From<CaughtException> for RulesError {
+    fn from(CaughtException { message, stack }: CaughtException) -> Self {
+        Self::Thrown { message, stack, log: Vec::new() }
+    }
+}
+
+/// What calls have reported besides their results.
+#[derive(Debug, Default)]
+pub struct RulesOutput {
+    /// The console output.
+    pub log: Vec<String>,
+    /// The exceptions that have not failed a call.
+    pub caught: Vec<CaughtException>,
+}
+
+impl RulesOutput {
+    /// Adds the output of a later call.
+    pub fn append(&mut self, Self { log, caught }: Self) {
+        self.log.extend(log);
+        self.caught.extend(caught);
+    }
 }
 
 /// The type of a runner's reply.
@@ -177,6 +210,11 @@ impl Reply for RulesReply {
 }
 
 impl RulesReply {
+    /// Takes the console output and the caught exceptions.
+    pub fn take_output(&mut self) -> RulesOutput {
+        RulesOutput { log: std::mem::take(&mut self.log), caught: std::mem::take(&mut self.caught) }
+    }
+
     /// Returns the [fingerprint](crate::fingerprint) of the messages, the choices and the result. It leaves out the
     /// views, which have fingerprints of their own.
     pub fn fingerprint(&self) -> u64 {
@@ -324,6 +362,8 @@ pub struct BundleInfo {
     pub hides_turns: Option<bool>,
     /// Whether the rules export `optional`, to offer choices that a player need not make.
     pub optional: bool,
+    /// Whether the rules export `hidden`.
+    pub lists_hidden: bool,
     /// Whether players need no team: the rules have neither `teams` nor `checkTeam`, and their `wire` is `plain`.
     pub teamless: bool,
     /// Maximum size of a form's value, in bytes of JSON.
@@ -373,6 +413,14 @@ impl RulesError {
     pub const EVENTS_DIVERGED: Self = Self::Diverged("the messages, choices or result of a step");
     /// A player's view differs.
     pub const VIEW_DIVERGED: Self = Self::Diverged("a player's view");
+
+    /// Returns the interpreter's stack trace, which may be empty.
+    pub fn stack(&self) -> &str {
+        match self {
+            Self::Thrown { stack, .. } | Self::TimedOut(TimedOutCall { stack, .. }) => stack,
+            Self::RunnerLost(_) | Self::Diverged(_) => "",
+        }
+    }
 
     /// Creates an error that counts like an exception, and has no stack trace.
     pub fn thrown(message: impl Into<String>) -> Self {

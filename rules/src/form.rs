@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::battle_handle::{BattleHandle, RulesContext};
-use crate::call::{Reply, RulesError};
+use crate::call::{CaughtException, Reply, RulesError, RulesOutput};
 
 /// Maximum size of a form's value, in bytes of JSON, that the rules' `valueBytes` can allow.
 pub const VALUE_BYTES_MAX: usize = 64 * 1024;
@@ -98,6 +98,8 @@ struct FormReply {
     /// Whether `validate` or `suggest` has changed the state.
     changed: bool,
     log: Vec<String>,
+    #[serde(default)]
+    caught: Vec<CaughtException>,
     warnings: Vec<String>,
 }
 
@@ -127,24 +129,24 @@ impl BattleHandle {
         self.check_value_logged(forms, value, context).map(|(refused, _)| refused)
     }
 
-    /// Like [`Self::check_value`], but also returns the console output.
-    pub(crate) fn check_value_logged(
+    /// Like [`Self::check_value`], but also returns the call's output.
+    pub fn check_value_logged(
         &mut self,
         forms: &Forms,
         value: &str,
         context: &RulesContext<'_>,
-    ) -> Result<(Option<String>, Vec<String>), RulesError> {
+    ) -> Result<(Option<String>, RulesOutput), RulesError> {
         let bytes_max = self.pool.info().value_bytes;
         if value.len() > bytes_max {
-            return Ok((Some(too_long(bytes_max)), Vec::new()));
+            return Ok((Some(too_long(bytes_max)), RulesOutput::default()));
         }
         let Ok(choice) = serde_json::from_str::<&RawValue>(value) else {
-            return Ok((Some("The choice is not valid JSON.".to_owned()), Vec::new()));
+            return Ok((Some("The choice is not valid JSON.".to_owned()), RulesOutput::default()));
         };
         let query = FormQuery::Validate { seat: forms.seat, forms: &forms.list, choice };
-        let FormReply { refused, log, warnings, .. } = self.query_forms(&query, context)?;
+        let FormReply { refused, log, caught, warnings, .. } = self.query_forms(&query, context)?;
         if context.lazy || warnings.is_empty() {
-            return Ok((refused, log));
+            return Ok((refused, RulesOutput { log, caught }));
         }
         Err(RulesError::Thrown { message: warnings.join("\n"), stack: String::new(), log })
     }

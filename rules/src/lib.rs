@@ -42,8 +42,8 @@ pub use attachments::Attached;
 pub use battle_handle::{BattleHandle, CallEnd, RulesContext};
 pub use bundle::{Bundle, BundleError, SeatCounts};
 pub use call::{
-    BattleResult, BundleInfo, Offers, Reply, RulesCommand, RulesError, RulesMessage, RulesReply,
-    TimedOutCall, Viewer, Views,
+    BattleResult, BundleInfo, Offers, Reply, RulesCommand, RulesError, RulesMessage, RulesOutput,
+    RulesReply, TimedOutCall, Viewer, Views,
 };
 pub use change::ViewChange;
 pub use interpreter::Limits;
@@ -55,7 +55,7 @@ pub use pool::round::{PendingCall, Round};
 pub use runner::{Launch, serve};
 pub use step::{ComputedStep, StepResult};
 pub use trace::{SourceMapper, SourcePosition};
-pub use usage::{Usage, usage};
+pub use usage::{PackUsage, Usage, usage, usage_by_pack};
 
 // Linked only for its C symbols.
 use serverv2_maths as _;

@@ -306,7 +306,7 @@ impl LocalBattle {
             },
         );
         match checked.ok_or_else(not_offered)?? {
-            (Some(reason), log) => {
+            (Some(reason), crate::RulesOutput { log, .. }) => {
                 self.refusal_log = log;
                 Err(StepRejection::Refused(reason))
             }

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 
 use crate::attachments::Attached;
 use crate::battle_handle::{BattleHandle, RulesContext};
-use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
+use crate::call::{CaughtException, Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::form::Forms;
 use crate::pool::round::{PendingCall, Round};
 
@@ -41,6 +41,9 @@ pub struct ComputedStep {
     pub lost: Option<String>,
     /// The console output of the rules.
     pub log: Vec<String>,
+    /// The exceptions that have not failed the call.
+    #[serde(default)]
+    pub caught: Vec<CaughtException>,
     /// Probable mistakes in what the rules returned.
     pub warnings: Vec<String>,
 }

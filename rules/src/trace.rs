@@ -109,7 +109,7 @@ impl SourceMapper {
     }
 
     /// Returns the innermost frame in the author's own code or, if there is none, the innermost of all.
-    pub(crate) fn own_frame(&self, stack: &str) -> Option<SourcePosition> {
+    pub fn own_frame(&self, stack: &str) -> Option<SourcePosition> {
         let frames = self.frames(stack);
         frames.iter().find(|frame| is_own(&frame.file)).or_else(|| frames.first()).cloned()
     }

@@ -8,6 +8,7 @@
 pub mod assets;
 mod battle;
 mod call_log;
+mod logging;
 pub mod pack;
 
 use std::sync::{Arc, OnceLock};
@@ -22,6 +23,9 @@ use serverv2_rules::{
 };
 
 use self::battle::ScriptedBattle;
+use self::logging::RulesLog;
+pub use self::logging::log_for_author;
+pub(crate) use self::logging::loggable;
 use super::engine::{Battle, BattleEngine, SampleFormat, SetupError, TeamFormat, TeamRejection};
 use super::rulesets::{self, RuleSet, RuleSets};
 
@@ -67,6 +71,7 @@ impl ScriptedEngine {
         for warning in &pool.info().warnings {
             tracing::warn!(%reference, warning, "the rules probably contain a mistake");
         }
+        RulesLog { bundle: pool.bundle(), battle: None }.console(&pool.info().log);
         check_rule_sets(&pool, &rule_sets)?;
         let samples = SampleFormat::classify(&pool.info().teams);
         Ok(Self { pool, reference, rule_sets, samples })
@@ -111,6 +116,11 @@ impl ScriptedEngine {
     fn trial_pool(&self) -> Result<Arc<Pool>, RulesError> {
         let (bundle, rule_sets) = (self.bundle().clone(), rule_sets(self.bundle()));
         Pool::with_rule_sets(launch(), bundle, Limits::default(), rule_sets)
+    }
+
+    /// Counts a battle that has ended because these rules failed.
+    pub fn count_failed_battle(&self) {
+        self.pool.count_failed_battle();
     }
 
     /// Ends the interpreters that are no longer needed.
@@ -160,7 +170,7 @@ fn execute_alone(pool: &Arc<Pool>, command: &RulesCommand<'_>) -> Result<RulesRe
         RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
     let until = Instant::now() + RETRY_TIMEOUT;
     loop {
-        match pool.battle_handle().execute(command, &context) {
+        match pool.battle_handle().muted(logging::is_muted()).execute(command, &context) {
             Err(RulesError::RunnerLost(_)) if Instant::now() < until => {
                 thread::sleep(RETRY_INTERVAL);
             }
@@ -188,12 +198,7 @@ pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
 
 /// Formats a rules error with a stack trace that points into the author's source files.
 pub fn describe_error(error: &RulesError, bundle: &Bundle) -> String {
-    let stack = match error {
-        RulesError::Thrown { stack, .. } => stack.as_str(),
-        RulesError::TimedOut(hang) => hang.stack.as_str(),
-        RulesError::RunnerLost(_) | RulesError::Diverged(_) => "",
-    };
-    let frames = bundle.trace().frames(stack);
+    let frames = bundle.trace().frames(error.stack());
     let frames = frames.iter().map(|frame| format!("\n    at {frame}"));
     std::iter::once(error.to_string()).chain(frames).collect()
 }
@@ -210,10 +215,14 @@ impl BattleEngine for ScriptedEngine {
         }
         let (team, rule_set) =
             (to_raw_value(team).unwrap_or_default(), to_raw_value(rule_set).unwrap_or_default());
+        let log = RulesLog { bundle: self.bundle(), battle: None };
         match execute_alone(&self.pool, &RulesCommand::Team { team: &team, rule_set: &rule_set }) {
-            Ok(reply) => reply.refused.map_or(Ok(()), |text| Err(TeamRejection::Rules(text))),
+            Ok(mut reply) => {
+                log.output("checkTeam", reply.take_output());
+                reply.refused.map_or(Ok(()), |text| Err(TeamRejection::Rules(text)))
+            }
             Err(error) => {
-                tracing::warn!(fault = describe_error(&error, self.bundle()), "checkTeam failed");
+                log.failure("checkTeam", &error);
                 Err(match error {
                     RulesError::RunnerLost(_) => TeamRejection::Unchecked,
                     _ => TeamRejection::Rules("The rules can't read this team".to_owned()),

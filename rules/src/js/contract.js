@@ -169,7 +169,10 @@
   }
 
   /** @param {string} what @param {string} loss @param {string} path */
-  const lossText = (what, loss, path) => `${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON cannot represent`;
+  function lossText(what, loss, path) {
+    const advice = what === 'the state' && loss.startsWith('an instance') ? ': define save() and load() to convert it' : '';
+    return `${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON cannot represent${advice}`;
+  }
 
   /** A key of a list that JSON drops. Those of a regular expression's match do not count. @param {any} list */
   function namedProperty(list) {
@@ -398,6 +401,7 @@
         replicates_state: rules.replicate === 'state',
         hides_turns: rules.turns === 'hidden' || (rules.turns === 'public' ? false : null),
         optional: typeof rules.optional === 'function',
+        lists_hidden: typeof rules.hidden === 'function',
         teamless: isNothing(rules.teams) && isNothing(rules.checkTeam) && rules.wire !== 'battle',
         value_bytes: readValueBytes(rules.valueBytes),
         has_bots: rules.hasBots !== false,

@@ -11,6 +11,9 @@
   /** Lines of `console` that one call may leave, and characters of each; the rest is dropped. */
   const LINES_MAX = 100;
   const LINE_CHARS_MAX = 1000;
+  /** Exceptions that one call may report without failing. */
+  const CAUGHT_MAX = 4;
+  const STACK_CHARS_MAX = 4000;
 
   // Time is that of the log, and stands still within a call.
   let now = 0;
@@ -137,10 +140,22 @@
   let lines = [];
   /** Counters of `console.count`. They last for one call, since battles share the interpreter. */
   const counts = new Map();
+  /** Whether nobody reads the output, which is then not even formatted. */
+  let isMuted = false;
   /** @param {unknown[]} values */
   const print = (...values) => {
-    if (lines.length < LINES_MAX) lines.push(values.map(shown).join(' ').slice(0, LINE_CHARS_MAX));
+    if (!isMuted && lines.length < LINES_MAX) lines.push(values.map(shown).join(' ').slice(0, LINE_CHARS_MAX));
   };
+  /** @type {{ message: string, stack: string }[]} */
+  let caught = [];
+  /** Notes an exception that does not fail the call, for the node's log. Never throws. @param {unknown} error */
+  function noteCaught(error) {
+    if (caught.length >= CAUGHT_MAX) return;
+    try {
+      const [message, stack] = error instanceof Error ? [`${error.name}: ${error.message}`, `${error.stack}`] : [`thrown: ${shown(error)}`, ''];
+      caught.push({ message: message.slice(0, LINE_CHARS_MAX), stack: stack.slice(0, STACK_CHARS_MAX) });
+    } catch {}
+  }
   /** @param {unknown[]} values */
   const printHeading = (...values) => {
     if (values.length > 0) print(...values);
@@ -148,7 +163,12 @@
   /** @param {string} names @param {Function} method */
   const methods = (names, method) => Object.fromEntries(names.split(' ').map((name) => [name, method]));
   globalThis.console = {
-    ...methods('log info warn error debug trace dirxml', print),
+    ...methods('log info warn debug trace dirxml', print),
+    /** @param {unknown[]} values */
+    error(...values) {
+      for (const value of values) if (value instanceof Error) noteCaught(value);
+      print(...values);
+    },
     ...methods('dir table', (/** @type {unknown} */ value) => print(value)),
     ...methods('group groupCollapsed', printHeading),
     // The clock does not advance within a call, so timers have nothing to report.
@@ -158,7 +178,7 @@
       if (!condition) print(values.length > 0 ? 'Assertion failed:' : 'Assertion failed', ...values);
     },
     count(label = 'default') {
-      if (lines.length >= LINES_MAX) return;
+      if (isMuted || lines.length >= LINES_MAX) return;
       counts.set(label, (counts.get(label) ?? 0) + 1);
       print(`${shown(label)}: ${counts.get(label)}`);
     },
@@ -169,6 +189,12 @@
 
   return {
     shown,
+    noteCaught,
+
+    /** @param {boolean} value */
+    mute(value) {
+      isMuted = value;
+    },
 
     /** @param {typeof chachaBlock} native */
     useNativeBlocks(native) {
@@ -180,6 +206,7 @@
       now = time;
       hexKey = seed;
       stream = 0;
+      if (caught.length > 0) caught = [];
       if (lines.length === 0) return;
       lines = [];
       counts.clear();
@@ -199,5 +226,8 @@
 
     /** @returns {string[]} The console output since the last reset. */
     lines: () => lines,
+
+    /** @returns {typeof caught} The exceptions that were caught since the last reset. */
+    caught: () => caught,
   };
 })();

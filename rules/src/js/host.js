@@ -120,10 +120,16 @@
   /** The native functions return nothing unless the value is plain data. @param {unknown} view @param {Viewer} viewer */
   const viewJson = (view, viewer) => native?.write(view, call.request.battle, viewer) ?? stringifiedView(view, viewer);
 
+  /** Reports an exception that does not fail the call. Its text may contain a secret. @param {string} what @param {unknown} error */
+  function tolerate(what, error) {
+    environment.noteCaught(error);
+    if (!call.request.muted) contract.warn(`${what} failed: ${messageOf(error)}`);
+  }
+
   /** In a cluster, one viewer's failure must not fail the call: the server asks for that view again. @param {unknown} error */
   function viewerFailed(error) {
     if (!call.request.lazy || call.request.op === 'look') throw error;
-    contract.warn(`view() or changes() failed: ${messageOf(error)}`);
+    tolerate('view() or changes()', error);
   }
 
   /** Like `andThen`, for a list of values. @param {any[]} values @param {(values: any[]) => any} next */
@@ -399,7 +405,7 @@
     try {
       if (yield* clears(forms.samples([schema], yield* suggestions(state, seat), 1, false), earlier === undefined)) return;
     } catch (error) {
-      contract.warn(`suggest() failed: ${messageOf(error)}`);
+      tolerate('suggest()', error);
     }
     if (failures.length === 0) return;
     const error = new Error(`validate() fails for every value that it does not refuse, of those tried for player ${seat}: ${messageOf(failures[0])}`);
@@ -621,7 +627,7 @@
     try {
       if (request.forms) refused = yield* checkValue(request);
     } catch (error) {
-      contract.warn(`validate() failed: ${messageOf(error)}`);
+      tolerate('validate()', error);
       refused = contract.CANNOT_CHECK;
     }
     if (refused !== null) return wellFormed(`{"refused":${stringify(refused)},${outputJson()}}`);
@@ -644,8 +650,8 @@
    * @param {unknown} saved The state as its JSON has it.
    * @returns {Steps} The answer to `look`.
    */
-  function* restoreAndLook({ battle, seats, seed, now, viewers }, saved) {
-    call.request = { op: 'restore', battle, seats, views: viewers, lazy: true };
+  function* restoreAndLook({ battle, seats, seed, now, viewers, muted }, saved) {
+    call.request = { op: 'restore', battle, seats, views: viewers, lazy: true, muted };
     // Promise jobs that `save` and `load` leave behind finish first, as they do between two calls.
     if (loaded.about.saves) yield;
     environment.reset(seed, now);
@@ -693,7 +699,10 @@
   }
 
   /** The members that end every answer. */
-  const outputJson = () => `"log":${listJson(environment.lines())},"warnings":${listJson(contract.takeWarnings())}`;
+  function outputJson() {
+    const caught = environment.caught();
+    return `${caught.length === 0 ? '' : `"caught":${stringify(caught)},`}"log":${listJson(environment.lines())},"warnings":${listJson(contract.takeWarnings())}`;
+  }
   /** @param {string[]} list */
   const listJson = (list) => (list.length === 0 ? '[]' : stringify(list));
 
@@ -787,6 +796,7 @@
       const request = parse(text);
       call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: perSeat(request), hasChangedState: false, usesGlobals: false, unsound: null, spectatorSecret: null, answer: null };
       environment.reset(request.seed, request.now);
+      environment.mute(request.muted === true);
       contract.takeWarnings();
       advance();
     },

@@ -146,7 +146,9 @@ impl ScriptedBattle {
         Ok(Self {
             pool: pool.clone(),
             version,
-            battle_handle: Mutex::new(handle.lenient(!version.is_strict())),
+            battle_handle: Mutex::new(
+                handle.lenient(!version.is_strict()).muted(super::logging::is_muted()),
+            ),
             seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),
             players: setup.player_ids(),

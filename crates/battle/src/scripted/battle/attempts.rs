@@ -4,16 +4,14 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serverv2_machine::{Blob, Fingerprint, OwnedStep, Seat};
-use serverv2_raft::log_limited;
 use serverv2_rules::form::Forms;
 use serverv2_rules::record::StepTime;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{
-    BattleHandle, PendingCall, Round, RulesCommand, RulesContext, RulesError, RulesReply,
-    Viewer as RulesViewer, Views,
+    BattleHandle, PendingCall, Round, RulesCommand, RulesContext, RulesError, RulesOutput,
+    RulesReply, Viewer as RulesViewer, Views,
 };
 
-use super::super::describe_error;
 use super::ScriptedBattle;
 use super::calls::call_context;
 use super::results::{NoResult, StepHeader};
@@ -130,6 +128,7 @@ impl ScriptedBattle {
         is_retry: bool,
     ) -> Result<Called, NoResult> {
         self.battle_handle.get_mut().begin_step();
+        self.ownership.output = RulesOutput::default();
         let lacking = |views: &Views| {
             viewers.iter().copied().filter(|it| !views.contains_key(it.name())).collect()
         };
@@ -138,9 +137,10 @@ impl ScriptedBattle {
             let (encoded, result, restored) = self.compute(command, header, forms, in_call)?;
             self.set_state(&result.state, header.moment).map_err(NoResult::Failed)?;
             let mut views = Views::new();
-            if let Some(restored) = restored {
+            if let Some(mut restored) = restored {
                 self.battle_handle.get_mut().mark_restored();
-                self.log_output(restored.warnings, restored.log);
+                self.ownership.output.append(restored.take_output());
+                self.log_warnings(restored.warnings);
                 views = restored.views;
             }
             let missing = lacking(&views);
@@ -222,8 +222,7 @@ impl ScriptedBattle {
                 }
                 Err(error) => error,
             };
-            let fault = describe_error(&error, self.pool.bundle());
-            log_limited!(warn, viewer.name(); fault, viewer = viewer.name(), "the rules' view() failed");
+            self.log().failure("view", &error);
             let is_in =
                 |seat| remaining().is_none_or(|it| it.end.is_none() && !it.out.contains(&seat));
             match viewer {
@@ -240,7 +239,7 @@ impl ScriptedBattle {
         Ok(views)
     }
 
-    /// Makes one call, and logs its output. Returns the reply, and its text.
+    /// Makes one call, and keeps its output. Returns the reply, and its text.
     pub(super) fn call_at(
         &mut self,
         moment: StepTime,
@@ -250,7 +249,8 @@ impl ScriptedBattle {
         let mut reply =
             self.with_context(moment, views, |it, context| it.execute(command, context))?;
         let text = Blob(self.battle_handle.get_mut().take_reply().into());
-        self.log_output(std::mem::take(&mut reply.warnings), std::mem::take(&mut reply.log));
+        self.ownership.output.append(reply.take_output());
+        self.log_warnings(std::mem::take(&mut reply.warnings));
         Ok((reply, text))
     }
 

@@ -15,6 +15,7 @@ use serverv2_rules::{
 };
 
 use super::super::describe_error;
+use super::super::logging::RulesLog;
 use super::views::{BattleAtMessage, IntermediateViews, rules_viewer};
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::message::{AnyEvent, Message, Recipients};
@@ -134,13 +135,31 @@ impl ScriptedBattle {
         self.clocks.stop();
     }
 
-    pub(super) fn log_output(&self, warnings: Vec<String>, log: Vec<String>) {
+    pub(super) fn log(&self) -> RulesLog<'_> {
+        RulesLog { bundle: self.pool.bundle(), battle: Some(self.battle_id) }
+    }
+
+    pub(super) fn log_warnings(&self, warnings: Vec<String>) {
+        let game = &self.pool.bundle().id;
         for warning in warnings {
-            log_limited!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
+            log_limited!(warn, game; %game, battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
         }
-        for line in log {
-            tracing::debug!(battle.id = %self.battle_id, line, "console output from the rules");
+    }
+
+    /// Logs the output of a step that has run for the first time, and its exception.
+    pub(super) fn log_step(&mut self, command: &RulesCommand<'_>, error: Option<&RulesError>) {
+        let function = match command {
+            RulesCommand::Start { .. } => "start",
+            RulesCommand::Timeout { .. } => "timeout",
+            RulesCommand::Leave { .. } => "leave",
+            _ => "choose",
+        };
+        let output = std::mem::take(&mut self.ownership.output);
+        self.log().output(function, output);
+        if let Some(RulesError::Thrown { log, .. }) = error {
+            self.log().console(log);
         }
+        error.into_iter().for_each(|error| self.log().failure(function, error));
     }
 
     pub(super) fn apply_reply(
@@ -151,19 +170,10 @@ impl ScriptedBattle {
         viewers: &[RulesViewer],
         sink: &mut dyn Sink,
     ) {
-        let RulesReply {
-            messages,
-            choices,
-            mut end,
-            log,
-            views,
-            warnings,
-            continues_turn,
-            out,
-            ..
-        } = reply;
+        let RulesReply { messages, choices, mut end, views, warnings, continues_turn, out, .. } =
+            reply;
         let is_start = matches!(command, RulesCommand::Start { .. });
-        self.log_output(warnings, log);
+        self.log_warnings(warnings);
         self.views.get_mut().advance(views);
         let was_prompted = self.players.map_seats(|seat| self.is_prompted(seat));
         self.offers = choices

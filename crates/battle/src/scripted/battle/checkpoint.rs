@@ -7,13 +7,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::PerSeat;
-use serverv2_raft::log_limited;
 use serverv2_rules::record::StepTime;
 use serverv2_rules::result_codec;
 use serverv2_rules::rng::input_seed;
 
 use super::super::call_log::CallLog;
-use super::super::describe_error;
 use super::calls::{NEXT_CALL, call_context};
 use super::ends::Timeouts;
 use super::leavers::Departures;
@@ -93,10 +91,7 @@ impl ScriptedBattle {
         // `Ok(None)` means that the rules cannot save now. They are called again after the next input.
         let saved = saved.transpose()?;
         self.saved_at = battle_handle.cpu();
-        let rules = saved.inspect_err(|error| {
-            let error = describe_error(error, self.pool.bundle());
-            log_limited!(warn, ""; fault = error, "the rules' save() failed");
-        });
+        let rules = saved.inspect_err(|error| self.log().failure("save", error));
         let rules = Some(rules.ok()?);
         to_raw_value(&SavedBattle { rules, call_log: self.calls_to_save(), ..self.to_saved() }).ok()
     }
@@ -176,7 +171,11 @@ impl ScriptedBattle {
         battle_handle.set_time_limit(limit);
         let loaded =
             battle_handle.load(rules, &call_context(&input_seed(&self.seed, last.0), last.1, &[]));
-        let reply = loaded.map_err(|error| describe_error(&error, self.pool.bundle()))?;
+        let cpu = battle_handle.cpu();
+        let reply = loaded.map_err(|error| {
+            self.log().failure("load", &error);
+            "load() failed"
+        })?;
         let offered =
             reply.choices.iter().map(|seat_choices| seat_choices.iter().map(|it| it.get()));
         if !offered.zip(offers.iter()).all(|(now, before)| now.eq(before.iter().map(|it| &**it))) {
@@ -184,7 +183,7 @@ impl ScriptedBattle {
                 "the rules offer different choices after load() than before save()".to_owned()
             );
         }
-        self.saved_at = battle_handle.cpu();
+        self.saved_at = cpu;
         Ok(())
     }
 

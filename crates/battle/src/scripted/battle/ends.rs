@@ -225,7 +225,10 @@ impl ScriptedBattle {
         }
         // A failure of the rules, now or earlier, does not save the player.
         if let Some(error) = self.error.take() {
-            tracing::warn!(fault = error, "the rules were in a failed state when a player lost");
+            tracing::warn!(
+                fault = crate::scripted::loggable(&error),
+                "the rules were in a failed state when a player lost"
+            );
         }
         self.stop(Lifecycle::Ended);
         let has_own_reason =

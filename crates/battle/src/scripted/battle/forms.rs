@@ -8,12 +8,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 use serverv2_machine::Seat;
-use serverv2_raft::log_limited;
 use serverv2_rules::form::{CHECK_MAX, Forms, OPTIONAL};
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{BattleHandle, RulesContext, RulesError};
 
-use super::super::describe_error;
 use super::ScriptedBattle;
 use super::calls::call_context;
 use super::offers::find;
@@ -91,7 +89,7 @@ impl ScriptedBattle {
         battle_handle.set_time_limit(limit);
         let result = query(&mut battle_handle, &call_context(&seed, self.last.1, &[]));
         battle_handle.set_time_limit(self.limit(0));
-        self.log_output(battle_handle.take_query_warnings(), Vec::new());
+        self.log_warnings(battle_handle.take_query_warnings());
         let cpu = match &result {
             Err(RulesError::TimedOut(_) | RulesError::RunnerLost(_)) => limit,
             _ => battle_handle.query_cpu().saturating_sub(before),
@@ -107,8 +105,13 @@ impl ScriptedBattle {
         if self.results.is_some() {
             return Ok(());
         }
-        let (checked, cpu) =
-            self.query_forms(CHECK_MAX, |rules, context| rules.check_value(forms, value, context));
+        let (checked, cpu) = self.query_forms(CHECK_MAX, |rules, context| {
+            rules.check_value_logged(forms, value, context)
+        });
+        let checked = checked.map(|(refusal, output)| {
+            self.log().output("validate", output);
+            refusal
+        });
         let refusal = match checked {
             Ok(None) => return Ok(()),
             Ok(Some(refusal)) => refusal,
@@ -117,7 +120,7 @@ impl ScriptedBattle {
                 return Err(CANNOT_CHECK.to_owned());
             }
             Err(error) => {
-                self.log_form_error(&error);
+                self.log_form_error("validate", &error);
                 CANNOT_CHECK.to_owned()
             }
         };
@@ -140,10 +143,9 @@ impl ScriptedBattle {
         false
     }
 
-    pub(super) fn log_form_error(&self, error: &RulesError) {
+    fn log_form_error(&self, function: &str, error: &RulesError) {
         self.note_trouble(error);
-        let fault = describe_error(error, self.pool.bundle());
-        log_limited!(warn, ""; battle.id = %self.battle_id, fault, "the rules' validate() or suggest() failed");
+        self.log().failure(function, error);
     }
 }
 
@@ -172,7 +174,7 @@ impl BattleForms for ScriptedBattle {
         let forms = self.open_forms(seat, false)?;
         let (found, _) =
             self.query_forms(CHECK_MAX, |rules, context| rules.random_value(&forms, draw, context));
-        found.inspect_err(|error| self.log_form_error(error)).ok()?
+        found.inspect_err(|error| self.log_form_error("suggest", error)).ok()?
     }
 
     fn offered_bytes(&self, seat: Seat) -> usize {

@@ -9,8 +9,8 @@ use serde_json::value::RawValue;
 use serverv2_machine::{BattleVersion, Blob, Input, LeaveReason, NumberedInput, Seat};
 use serverv2_rules::record::StepTime;
 use serverv2_rules::{
-    CallEnd, LazyJson, PendingCall, Reply as _, Round, RulesCommand, RulesError, RulesReply,
-    Viewer as RulesViewer, Views,
+    CallEnd, LazyJson, PendingCall, Reply as _, Round, RulesCommand, RulesError, RulesOutput,
+    RulesReply, Viewer as RulesViewer, Views,
 };
 
 use super::super::describe_error;
@@ -39,6 +39,8 @@ pub(super) struct Ownership {
     pub(super) is_own_step: bool,
     pub(super) validate_failures: ValidateFailures,
     pub(super) trouble: OnceLock<NodeTrouble>,
+    /// The output of the latest attempt at a step. That of a replay or of a trial is never logged.
+    pub(super) output: RulesOutput,
     /// The choice whose call is in a round.
     pub(super) begun: Option<Box<BegunChoice>>,
     /// The step that the rules have taken, and the rest of the battle has not.
@@ -138,6 +140,7 @@ impl ScriptedBattle {
         command: &RulesCommand<'_>,
         viewers: &[RulesViewer],
     ) -> Result<(RulesReply, Blob), RulesError> {
+        self.ownership.output = RulesOutput::default();
         match self.can_call_rules() {
             true => self.call_at(StepTime { draw: self.last.0, at: self.last.1 }, command, viewers),
             false => Err(RulesError::RunnerLost("runs on another node".into())),
@@ -192,7 +195,11 @@ impl ScriptedBattle {
             .writing
             .as_ref()
             .map_or_else(|| viewers.to_vec(), |(_, it)| self.audience(it));
-        let called = self.call_now(command, &viewers).map_err(|error| {
+        let called = self.call_now(command, &viewers);
+        if self.ownership.writing.is_some() {
+            self.log_step(command, called.as_ref().err());
+        }
+        let called = called.map_err(|error| {
             self.note_trouble(&error);
             format!(
                 "{}\n{}",
@@ -347,12 +354,10 @@ impl OwnedBattle for ScriptedBattle {
 
     fn follow(&mut self, transcript: &Transcript) -> bool {
         let replies = transcript.replies.iter().map(|reply| match reply {
-            // The owner has logged the output.
-            Ok(text) => Some(Ok(RulesReply {
-                log: Vec::new(),
-                warnings: Vec::new(),
-                ..RulesReply::parse(&text.0).ok()?
-            })),
+            // The owner has logged the warnings.
+            Ok(text) => {
+                Some(Ok(RulesReply { warnings: Vec::new(), ..RulesReply::parse(&text.0).ok()? }))
+            }
             Err(error) => Some(Err(error.clone())),
         });
         // After a replay, the views that the patches need may have yet to be computed.

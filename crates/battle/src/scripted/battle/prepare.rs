@@ -111,6 +111,7 @@ impl ScriptedBattle {
         let (command, choice) = (begun.command(), &*begun.text);
         let BegunChoice { seat, call, before, ref forms, ref header, ref viewers, .. } = begun;
         let run = self.run_step(&command, header, forms.as_ref(), viewers, called);
+        self.log_step(&command, run.as_ref().err().and_then(NoResult::failure));
         let is_refused = match &run {
             Ok(_) | Err(NoResult::Failed(RulesError::Thrown { .. })) => false,
             _ if self.ownership.trouble.get().is_some() => false,
@@ -173,6 +174,7 @@ impl ScriptedBattle {
         };
         let header = self.next_header(&command, call);
         let run = self.run_step(&command, &header, None, viewers, None);
+        self.log_step(&command, run.as_ref().err().and_then(NoResult::failure));
         self.conclude(run, (input, &command), header, call, viewers)
     }
 
@@ -217,16 +219,16 @@ impl ScriptedBattle {
         match no_result {
             NoResult::Refused(refusal) => refusal,
             NoResult::TooLarge => {
-                self.log_output(vec![too_large()], Vec::new());
+                self.log_warnings(vec![too_large()]);
                 too_large()
             }
             NoResult::NoView(_) => CANNOT_SHOW.to_owned(),
             NoResult::Lossy(error) => {
-                self.log_output(vec![error.to_string()], Vec::new());
+                self.log_warnings(vec![error.to_string()]);
                 CANNOT_STORE.to_owned()
             }
             NoResult::Failed(error) => {
-                self.log_form_error(&error);
+                self.note_trouble(&error);
                 CANNOT_CHECK.to_owned()
             }
         }
@@ -240,6 +242,7 @@ impl ScriptedBattle {
         header: StepHeader,
         call: CallContext,
     ) -> Result<PreparedStep, NoStep> {
+        self.log().failure("validate", &error);
         self.conclude(Err(NoResult::Failed(error)), (input, &RulesCommand::View), header, call, &[])
     }
 

@@ -12,8 +12,8 @@ use serverv2_rules::record::StepTime;
 use serverv2_rules::result_codec;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{
-    BattleHandle, ComputedStep, RulesCommand, RulesContext, RulesError, RulesReply, StepResult,
-    Viewer as RulesViewer,
+    BattleHandle, ComputedStep, RulesCommand, RulesContext, RulesError, RulesOutput, RulesReply,
+    StepResult, Viewer as RulesViewer,
 };
 
 use super::super::describe_error;
@@ -68,6 +68,13 @@ pub(super) enum NoResult {
     Lossy(RulesError),
     /// The state or its change is too large to store.
     TooLarge,
+}
+
+impl NoResult {
+    /// Returns the error of the step's own call.
+    pub(super) fn failure(&self) -> Option<&RulesError> {
+        if let Self::Failed(error) = self { Some(error) } else { None }
+    }
 }
 
 impl From<NoResult> for RulesError {
@@ -144,9 +151,10 @@ impl ScriptedBattle {
         let computed = self.with_compute_context(header, |battle_handle, context| {
             battle_handle.compute(command, forms, viewers, context)
         });
-        let ComputedStep { result, restored, refused, lost, log, warnings } =
+        let ComputedStep { result, restored, refused, lost, log, caught, warnings } =
             computed.map_err(NoResult::Failed)?;
-        self.log_output(warnings, log);
+        self.ownership.output.append(RulesOutput { log, caught });
+        self.log_warnings(warnings);
         lost.map_or(Ok(()), |text| Err(NoResult::Lossy(RulesError::thrown(text))))?;
         let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
         let patch = result.patch.as_deref().filter(|_| self.version.has_patches());

@@ -3,13 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-use serverv2_raft::log_limited;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{
     BattleHandle, LazyJson, RulesCommand, RulesError, RulesMessage, Viewer as RulesViewer, Views,
 };
 
-use super::super::describe_error;
 use super::calls::call_context;
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::owned::NodeTrouble;
@@ -223,8 +221,7 @@ impl Visible for ScriptedBattle {
             return earlier();
         }
         let state = state.unwrap_or_else(|error| {
-            let error = describe_error(&error, self.pool.bundle());
-            log_limited!(warn, rules_viewer.name(); fault = error, viewer = rules_viewer.name(), "the rules' view() failed");
+            self.log().failure("view", &error);
             None
         });
         let state = state.unwrap_or_else(empty_view);
