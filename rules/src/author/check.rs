@@ -200,7 +200,9 @@ pub(super) fn files(against: &Path) -> io::Result<Vec<PathBuf>> {
     for entry in std::fs::read_dir(against).map_err(named)? {
         let path = entry.map_err(named)?.path();
         let is_json = path.extension().is_some_and(|end| end.eq_ignore_ascii_case("json"));
-        if is_json && !path.is_dir() {
+        // macOS adds a `._` file for each one that it copies.
+        let is_hidden = path.file_name().is_some_and(|it| it.as_encoded_bytes().starts_with(b"."));
+        if is_json && !is_hidden && !path.is_dir() {
             files.push(path);
         }
     }

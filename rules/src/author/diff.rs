@@ -26,13 +26,25 @@ impl Change {
     pub(super) fn render(&self, width: usize) -> String {
         let value = |value: &Json| abbreviate_value(value, width);
         let text = match (&self.before, &self.after) {
-            (Some(before), Some(after)) => format!("{} → {}", value(before), value(after)),
+            (Some(before), Some(after)) => contrast(before, after, width).join(" → "),
             (None, Some(after)) => format!("+ {}", value(after)),
             (Some(before), None) => format!("− {}", value(before)),
             (None, None) => String::new(),
         };
         if self.path.is_empty() { text } else { format!("{}: {text}", self.path) }
     }
+}
+
+/// Abbreviates two different values. Texts that would then look the same begin shortly before their first difference.
+pub(super) fn contrast(before: &Json, after: &Json, width: usize) -> [String; 2] {
+    let shown = [before, after].map(|it| abbreviate_value(it, width));
+    let texts = before.as_str().zip(after.as_str()).filter(|_| shown[0] == shown[1]);
+    let Some((before, after)) = texts else { return shown };
+    let common = before.chars().zip(after.chars()).take_while(|(old, new)| old == new).count();
+    [before, after].map(|text| {
+        let rest: String = text.chars().skip(common.saturating_sub(width / 4)).collect();
+        abbreviate_value(&format!("…{rest}").into(), width)
+    })
 }
 
 /// Returns all differences, in path order.
@@ -124,6 +136,13 @@ mod tests {
         );
         assert_eq!(shown(&json!(1), &json!(2)), ["1 → 2"]);
         assert!(changes(&after, &after).is_empty());
+    }
+
+    #[test]
+    fn long_texts_are_shown_where_they_differ() {
+        let text = |end: &str| json!(format!("{}{end}", "é".repeat(100)));
+        let common = "é".repeat(15);
+        assert_eq!(shown(&text("a"), &text("b")), [format!("'…{common}a' → '…{common}b'")]);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 
-use super::diff::changes;
+use super::diff::{changes, contrast};
 use super::file::RecordedMessage;
 use super::matchups::Matchups;
 use super::play::{FailedBattle, FuzzPolicy, SeededRng, opening};
@@ -132,6 +132,10 @@ pub(super) fn visible(reply: &RulesReply) -> Json {
 /// Returns the path at which two values first differ, and the value of each at that path.
 pub(super) fn first_difference(left: &Json, right: &Json) -> Option<Difference> {
     let change = changes(left, right).into_iter().next()?;
+    if let (Some(before), Some(after)) = (&change.before, &change.after) {
+        let [before, after] = contrast(before, after, WIDTH);
+        return Some((change.path, before, after));
+    }
     let shown = |value: Option<Json>| {
         value.map_or_else(|| "nothing".into(), |it| abbreviate_value(&it, WIDTH))
     };

@@ -27,6 +27,7 @@ const IMPORTER: &str = "import draw from 'look.js';
 
 /// A look, with the way back to the author's sources.
 pub(crate) struct LookSource {
+    file: String,
     code: Arc<str>,
     pub(crate) trace: SourceMapper,
 }
@@ -37,7 +38,11 @@ impl LookSource {
         let code = bundle.look.clone()?;
         let file = named_file(dir, "look").unwrap_or_else(|| "look.js".into());
         let map = source_map(dir, &file);
-        Some(Self { trace: SourceMapper::new(file, code.clone(), map.as_deref()), code })
+        Some(Self {
+            trace: SourceMapper::new(file.clone(), code.clone(), map.as_deref()),
+            file,
+            code,
+        })
     }
 
     /// Returns why the look does not load, and where.
@@ -47,7 +52,10 @@ impl LookSource {
             let mut numbers = place.split([':', ')', '\n']).map(|it| it.parse().ok());
             Some(self.trace.original(None, numbers.next()??, numbers.next().flatten().unwrap_or(1)))
         });
-        Some((message, position))
+        Some((
+            if position.is_some() { message } else { format!("{}: {message}", self.file) },
+            position,
+        ))
     }
 }
 
@@ -84,7 +92,7 @@ mod tests {
         for (look, part) in [
             ("\nexport default () => {", "look.js:2"),
             ("import 'react'; export default () => 1", "a look must be a single file"),
-            ("document.title; export const draw = () => 1", "'default'"),
+            ("document.title; export const draw = () => 1", "look.js: SyntaxError"),
             ("export default 'board'", "a function as its default export"),
             (
                 "\n\nexport const title = tilte; export default () => 1",

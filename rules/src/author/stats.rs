@@ -216,10 +216,11 @@ pub(super) fn print_summary(
         )?;
     }
     if !has_hidden {
-        writeln!(
-            out,
-            "\n  The rules have no `hidden`, so views were not checked for leaked information."
-        )?;
+        let cause = match pool.info().lists_hidden {
+            true => "`hidden` has never listed anything",
+            false => "The rules have no `hidden`",
+        };
+        writeln!(out, "\n  {cause}, so views were not checked for leaked information.")?;
     }
     Ok(())
 }
