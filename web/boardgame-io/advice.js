@@ -11,6 +11,7 @@ import { extname } from 'node:path'
 const SEATS_MAX = 8
 const SEATS_GIVEN = /\b(?:num|min|max)_?Players\s*[:=][\s{]*(\d)\b/gi
 const SEATS_COMPARED = /\bnumPlayers\s*(?:===?|[<>]=)\s*(\d)\b/g
+const IMPORTED_PICTURE = /\bimport\s+(\w+)\s+from\s*["'][^"']+\.(?:png|jpe?g|gif|webp|avif|svg)["']/gi
 const REQUESTS =
   /\b(?:fetch|new (?:WebSocket|EventSource|XMLHttpRequest|LobbyClient))\([^\n(),]{0,80}|\bfrom\s*["'](?:axios|superagent|ky|socket\.io-client)["']/g
 const REMOTE_PICTURE = /https?:\/\/[^"'`\s()]{1,300}\.(?:png|svg|jpe?g|webp|gif)\b|(?<=\bsrc=\{?["'`])https?:\/\/[^"'`\s?$]{1,300}/g
@@ -158,6 +159,9 @@ export function boardAdviceFor(source, files) {
     ([, dir, rest]) => !files.some(file => file.startsWith(dir) || (rest && file.startsWith(rest))),
   )
   if (missing) warnings.push(`the public directory has nothing at /${missing[1]}. Pass \`public: { dir, url }\` in build.mjs.`)
+  const names = Array.from(source.matchAll(IMPORTED_PICTURE), ([, name]) => name)
+  const members = listOf(names.flatMap(name => source.match(new RegExp(`(?<![\\w.])${name}\\.(src|width|height)\\b`, 'g')) ?? []))
+  if (members) warnings.push(`the board reads ${members}, as in Next.js. Here an imported picture is its URL.`)
   return warnings
 }
 

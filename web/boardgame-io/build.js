@@ -21,9 +21,9 @@ import {
 } from './advice.js'
 import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
 import { NEXT_ID } from './ids.js'
-import { bundlerImports, filesIn, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
+import { bundlerImports, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
 import { BOARD_CALLS, failingModule, inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
-import { findPackage, importPackage, readProject, readText } from './project.js'
+import { checkFetched, filesIn, findPackage, importPackage, readProject, readText } from './project.js'
 import { styles, surroundingsOf } from './styles.js'
 
 /** A board expects a white page. The styles of a project's own page may be in a layer, so these are in an earlier one. */
@@ -79,7 +79,9 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
       offered.filter(file => !isStored(file)),
       Boolean(assets),
     ).forEach(warn)
-  const files = stored.map(file => posix.join('/', served?.url ?? '', file).slice(1))
+  checkFetched(stored.map(file => join(String(publicDir), file)))
+  // macOS may store `ä` as two code points.
+  const files = stored.map(file => posix.join('/', served?.url ?? '', file.normalize()).slice(1))
   if (assets) resetAssets(assets, new Map(stored.map((file, at) => [files[at], join(String(publicDir), file)])))
   /** The texts of the game or the board, by file. @param {BuildResult} result @returns {[string, string][]} */
   const sourcesOf = ({ metafile }) =>
@@ -243,6 +245,8 @@ async function bundle(esbuild, name, options, watch, write) {
     const location = error && locationOf(error)
     const place = location ? `${location.file}:${location.line}: ` : ''
     try {
+      const named = [...Object.keys(result.metafile?.inputs ?? {}), ...result.errors.flatMap(it => it.location?.file ?? [])]
+      checkFetched(named.map(file => resolve(String(options.absWorkingDir), file.replace(/^svg-\w+:|\?\w*$/g, ''))))
       if (error) throw new Error(error.text)
       await write(result)
       console.log(`built ${name}`)

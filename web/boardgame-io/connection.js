@@ -6,11 +6,19 @@
 import { takesActions } from './sender.js'
 
 /** @param {BoardClient<unknown>['status']} status @returns {Table | undefined} */
-export function tableOf({ view, seat, players, result, connection }) {
+export function tableOf({ view, seat, players, result, connection, postBattleChat }) {
   // A player's view is empty until all are ready.
   if (!view?.ctx) return undefined
   const absent = players.flatMap(({ awayUntil, hasLeft }, at) => (hasLeft || awayUntil !== undefined ? [at] : []))
-  return { view, seat, names: players.map(({ name }) => name), absent, isOver: result !== undefined, isConnected: connection === 'online' }
+  return {
+    view,
+    seat,
+    names: players.map(({ name }) => name),
+    absent,
+    isOver: result !== undefined,
+    isConnected: connection === 'online',
+    postBattleChat,
+  }
 }
 
 /** @param {BoardClient<unknown>} client @param {(text: string) => void} setRefusal @returns {Connection} */
@@ -30,5 +38,6 @@ export function connectionOf(client, setRefusal) {
     isOptional,
     send: isOffered ? action => answered(isOptional ? client.chooseOptional(action) : client.choose(action)) : undefined,
     say: message => answered(client.chooseOptional(message)),
+    sayAfter: text => answered(client.sendPostBattleChat(text).then(() => true)),
   }
 }

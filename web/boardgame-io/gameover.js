@@ -80,7 +80,6 @@ export function endOf(ranking, { count, isCooperative }) {
   if (!ranking) return ranking === null ? draw : undefined
   const winners = 'winners' in ranking ? ranking.winners : [...ranking.places.keys()].filter(seat => ranking.places[seat] === 1)
   if (isCooperative || count === 1) return 'winners' in ranking ? { winners, reason: 'finished' } : undefined
-  if (winners.length === 0) return undefined
-  if (winners.length === count) return draw
+  if (winners.length === 0 || winners.length === count) return draw
   return { ...(count === 2 ? { winner: winners[0] } : ranking), reason: 'finished' }
 }

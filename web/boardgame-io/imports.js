@@ -3,12 +3,14 @@
 /** @import { Plugin } from 'esbuild' */
 /** @import { Project } from './project.js' */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { builtinModules, createRequire } from 'node:module'
-import { dirname, extname, join, posix } from 'node:path'
+import { dirname, extname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 
 import { afterBabel } from './babel.js'
-import { findPackage, readText } from './project.js'
+import { expandGlobs } from './glob.js'
+import { filesIn, findPackage, readText } from './project.js'
 
 export const MEDIA =
   'png apng jpg jpeg gif webp avif svg woff woff2 ttf otf mp3 ogg opus wav m4a mp4 webm aac flac bmp ico cur eot glb'.split(' ')
@@ -17,43 +19,17 @@ const IS_MEDIA = new RegExp(`\\.(${MEDIA.join('|')})$`, 'i')
 const DEFAULT_OF_MEDIA = new RegExp(`(\\brequire\\([^()]*\\.(?:${MEDIA.join('|')})["'\`]\\s*\\))\\s*\\.default\\b`, 'gi')
 const CONTEXT = /\brequire\s*\.\s*context\(\s*["'`]([^"'`]+)["'`]\s*(?:,\s*(true|false)\s*(?:,\s*\/((?:\\.|[^/\n])+)\/(\w*)\s*)?)?,?\s*\)/g
 const NAMED_IMPORTS = /^import\s[\w\s,]*\{([\w$\s,]*)\}\s*from\s*["']\./gm
-const GLOB = /\bimport\.meta\.glob(Eager)?(?:<[^()]*>)?\(\s*["'`]([^"'`]+)["'`]\s*(?:,\s*(\{[^{}]*\}))?,?\s*\)/g
 
-/** Returns the files below a directory, as relative paths with slashes. @param {string} dir @returns {string[]} */
-export const filesIn = dir =>
-  (existsSync(dir) ? readdirSync(dir, { withFileTypes: true }) : [])
-    .filter(({ name }) => !name.startsWith('.') && name !== 'node_modules')
-    .flatMap(entry => (entry.isDirectory() ? filesIn(join(dir, entry.name)).map(file => `${entry.name}/${file}`) : [entry.name]))
-    .sort()
-
-/** @param {string} glob */
-function patternOf(glob) {
-  /** @type {Record<string, string>} */
-  const meanings = { '**/': '(.*/)?', '**': '.*', '*': '[^/]*', '{': '(', '}': ')', ',': '|' }
-  return new RegExp(`^${glob.replace(/\*\*\/?|[^\w/()|]/g, part => meanings[part] ?? `\\${part}`)}$`)
-}
-
-/** Replaces `require.context` and `import.meta.glob` by the files that they name. @param {string} source @param {string} dir @param {Project | undefined} project */
+/** Replaces `require.context` by the files that it names. @param {string} source @param {string} dir @param {Project | undefined} project */
 function expand(source, dir, project) {
-  const loaded = (/** @type {string} */ path, /** @type {boolean} */ isModule) =>
-    isModule && IS_MEDIA.test(path) ? `({ default: require(${JSON.stringify(path)}) })` : `require(${JSON.stringify(path)})`
-  return source
-    .replace(DEFAULT_OF_MEDIA, '$1')
-    .replace(CONTEXT, (_, base, isDeep = 'true', pattern = '', flags = '') => {
-      const keys = filesIn(join(dir, base)).map(file => `./${file}`)
-      const wanted = keys.filter(key => (isDeep === 'true' || key.lastIndexOf('/') === 1) && new RegExp(pattern, flags).test(key))
-      const entries = wanted.map(key => `${JSON.stringify(key)}: () => ${loaded(join(dir, base, key), project?.hasMediaModules === true)}`)
-      return `(files => Object.assign(key => files[key](), { keys: () => Object.keys(files) }))({ ${entries.join()} })`
-    })
-    .replace(GLOB, (_, eager, glob, options = '') => {
-      const [base, from] = [posix.dirname(glob.replace(/[*{(].*/, 'x')), glob.startsWith('/') ? (project?.root ?? dir) : dir]
-      const keys = filesIn(join(from, base)).map(file => `${base}/${file}`)
-      const name = /\bas:\s*["']url/.test(options) ? 'default' : /\bimport:\s*["'](\w+)/.exec(options)?.[1]
-      const importOf = (/** @type {string} */ key) => loaded(join(from, key), true) + (name ? `.${name}` : '')
-      const lazy = eager || /\beager:\s*true/.test(options) ? '' : 'async () => '
-      const entries = keys.filter(key => patternOf(glob).test(key)).map(key => `${JSON.stringify(key)}: ${lazy}${importOf(key)}`)
-      return `({ ${entries.join()} })`
-    })
+  const loaded = (/** @type {string} */ path) =>
+    project?.hasMediaModules && IS_MEDIA.test(path) ? `({ default: require(${JSON.stringify(path)}) })` : `require(${JSON.stringify(path)})`
+  return source.replace(DEFAULT_OF_MEDIA, '$1').replace(CONTEXT, (_, base, isDeep = 'true', pattern = '', flags = '') => {
+    const keys = filesIn(join(dir, base)).map(file => `./${file}`)
+    const wanted = keys.filter(key => (isDeep === 'true' || key.lastIndexOf('/') === 1) && new RegExp(pattern, flags).test(key.normalize()))
+    const entries = wanted.map(key => `${JSON.stringify(key.normalize())}: () => ${loaded(join(dir, base, key))}`)
+    return `(files => Object.assign(key => files[key](), { keys: () => Object.keys(files) }))({ ${entries.join()} })`
+  })
 }
 
 /** webpack ignores an unused import, even of a name that is not exported. @param {string} source */
@@ -88,6 +64,9 @@ function svgModule(path, isDefault) {
 export const bundlerImports = (dirs, project) => ({
   name: 'bundler-imports',
   setup(build) {
+    build.onResolve({ filter: /^next\/((legacy|future)\/)?image(\.js)?$/ }, () => ({
+      path: fileURLToPath(new URL('next-image.js', import.meta.url)),
+    }))
     build.onResolve({ filter: /./ }, async ({ path, kind, resolveDir, importer, namespace, pluginData }) => {
       if (pluginData?.isAliased || (namespace !== 'file' && namespace !== '')) return undefined
       const matches = (/** @type {string | RegExp} */ find) =>
@@ -121,11 +100,13 @@ export const bundlerImports = (dirs, project) => ({
     }
     build.onLoad({ filter: /./, namespace: 'file' }, async ({ path, suffix }) => {
       if (suffix === '?raw') return { contents: readFileSync(path), loader: 'text' }
+      if (suffix === '?url') return { contents: readFileSync(path), loader: build.initialOptions.loader?.['.png'] }
       const type = /^\.([jt]sx?)$/.exec(extname(path))?.[1]
       if (!type || path.includes('node_modules')) return undefined
       const source = readText(path)
       const expanded = expand(type.startsWith('j') ? withoutUnusedImports(source) : source, dirname(path), project)
-      const contents = await afterBabel(expanded, path, dirs)
+      const site = { root: project?.root ?? dirs[0], aliases: project?.aliases ?? [] }
+      const contents = await afterBabel(expandGlobs(expanded, path, site), path, dirs)
       return contents === source ? undefined : { contents, loader: type === 'js' ? 'jsx' : /** @type {'ts'} */ (type) }
     })
   },

@@ -41,6 +41,8 @@ export interface View<G = any> {
   actions: string[]
   /** At least the last 200. Spectators get none. */
   chatMessages?: ChatMessage[]
+  /** Whether players can chat. */
+  hasChat?: boolean
   /** Whether the game waits for this viewer, whose actions are then no optional choices. */
   isAwaited?: boolean
   /** Whether the game has a `playerView`. */

@@ -11,6 +11,7 @@
 /** @import { Absence, Debt } from './rounds.js' */
 
 import { boardCalls, botsCanMove, listsEvents, usesChat, usesStages } from './board.js'
+import { messageOf } from './chat.js'
 import { checkGame, stylesOf } from './check.js'
 import { logJson, partOf, record } from './log.js'
 import { Engine, playersOf, positionOf, Refusal } from './match.js'
@@ -48,7 +49,8 @@ export function toRules(game, options = {}) {
   const form = {
     $form: { type: 'object', properties: { action, args, stateID }, required: ['action', 'args'] },
   }
-  const chatForms = (options.chat ?? usesChat) ? [CHAT_FORM] : []
+  const hasChat = (options.chat ?? usesChat) || undefined
+  const chatForms = hasChat ? [CHAT_FORM] : []
 
   /** Plays an action, and throws now if its result would make a later call throw. @param {State} state @param {number} seat @param {Action} choice @param {boolean} [isOffered] @returns {Attempt} */
   function attempt(state, seat, choice, isOffered = referee.allows(state.match, String(seat), choice)) {
@@ -140,7 +142,7 @@ export function toRules(game, options = {}) {
     if (!asJson) return JSON.parse(view(state, viewer, { asJson: true }))
     const { id, match, log, chat, waiting, stoppedBy } = state
     const playerID = typeof viewer === 'number' ? String(viewer) : null
-    const common = { _stateID: match._stateID, matchID: id, actions, hasSecrets, stoppedBy }
+    const common = { _stateID: match._stateID, matchID: id, actions, hasSecrets, hasChat, stoppedBy }
     const shown = () => (viewer === 'report' ? JSON.stringify(engine.wholeView(positionOf(match))) : engine.viewJson(match, playerID))
     // Many a `playerView` fails for the playerID null.
     const position = viewer === 'spectator' ? orElse(shown, null) : shown()
@@ -204,7 +206,7 @@ export function toRules(game, options = {}) {
         return null
       } catch (error) {
         if (error instanceof Refusal) return error.message
-        // Only the author's tools show it. Its text may contain a secret.
+        // Its text may contain a secret, so a node's log gets only its place.
         console.error(error)
         return 'The game could not make that move.'
       }
@@ -213,8 +215,7 @@ export function toRules(game, options = {}) {
     /** @param {State} state @param {number} seat @param {Action | Chat} choice */
     choose(state, seat, choice) {
       if ('chat' in choice) {
-        const id = String(Number(state.chat.at(-1)?.id ?? 0) + 1)
-        state.chat = appended(state.chat, [{ id, sender: String(seat), payload: payloadOf(choice.chat) }])
+        state.chat = appended(state.chat, [messageOf(state.chat, seat, choice.chat)])
       } else if (apply(state, seat, choice)) {
         delete state.idleMoves
       } else {
@@ -322,16 +323,6 @@ function setupDataOf({ setupData, ...others }, options) {
 function appended(entries, more) {
   const all = entries.concat(more)
   return all.length > 2 * ENTRIES_KEPT ? all.slice(-ENTRIES_KEPT) : all
-}
-
-/** A board sends JSON, and the plain controls send text. @param {string} text */
-function payloadOf(text) {
-  try {
-    // This drops what a view could not hold, such as 1e999.
-    return JSON.parse(JSON.stringify(JSON.parse(text)))
-  } catch {
-    return text
-  }
 }
 
 /**

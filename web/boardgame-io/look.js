@@ -65,7 +65,22 @@ export function toLook(Board, { game } = {}) {
     if (props !== before) mounted.root.render(createElement(Mounted, { key, seat, Board, props, notice }))
   }
 
-  return (/** @type {any} */ { view, seat, names, absent, end, forms, optionalForms = [], isConnected = true, language, choose }) => {
+  return (
+    /** @type {any} */ {
+      view,
+      seat,
+      names,
+      absent,
+      end,
+      forms,
+      optionalForms = [],
+      isConnected = true,
+      language,
+      choose,
+      postBattleChat,
+      sendPostBattleChat,
+    },
+  ) => {
     if (!mounted) {
       // page.js has marked it in the project's own index.html.
       const given = document.querySelector('[data-board]')
@@ -74,9 +89,23 @@ export function toLook(Board, { game } = {}) {
     }
     // A player's view is empty until all are ready.
     if (view?.ctx) {
-      const table = { view, seat: seat === 'spectator' ? undefined : seat, names, absent, isOver: end !== null, isConnected }
+      const table = {
+        view,
+        seat: seat === 'spectator' ? undefined : seat,
+        names,
+        absent,
+        isOver: end !== null,
+        isConnected,
+        postBattleChat,
+      }
       const send = [...forms, ...optionalForms].some(takesActions) ? choose : undefined
-      current = { table, send, isOptional: forms.length === 0, say: optionalForms.every(takesActions) ? undefined : choose }
+      current = {
+        table,
+        send,
+        isOptional: forms.length === 0,
+        say: optionalForms.every(takesActions) ? undefined : choose,
+        sayAfter: sendPostBattleChat,
+      }
       const key = `${view.matchID} ${seat}`
       if (shown?.key !== key) shown = { key, seat: new Seat(view.actions, () => (shown?.key === key ? current : {}), predict, draw) }
       const notice = view.stoppedBy && STOPPED[language === 'zh' ? 'zh' : 'en'](names[view.stoppedBy])

@@ -21,7 +21,7 @@ function patch(owner, name, at, change) {
 function redirect(files, base) {
   const known = new Set(files.map(file => new URL(`/${file}`, 'http://site').pathname))
   const locate = (/** @type {unknown} */ url) => {
-    const path = typeof url === 'string' && !/^([a-z]+:|\/\/)/i.test(url) && new URL(url, 'http://site').pathname
+    const path = typeof url === 'string' && !/^([a-z]+:|\/\/)/i.test(url) && new URL(url.normalize(), 'http://site').pathname
     // A site may serve its public directory below a name, such as /static.
     const found = path && [path, path.replace(/^\/[^/]+/, '')].find(it => known.has(it))
     return found ? base + found : url

@@ -1,6 +1,6 @@
 // Reads what an app's own bundler would: its index.html, public directory, environment and aliases.
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, extname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -22,6 +22,10 @@ import { publicVariables } from './env.js'
  */
 
 const ENV_FILES = ['.env', '.env.production', '.env.local', '.env.production.local']
+/** Besides hidden files. The last three are left by Windows and macOS. */
+const IGNORED = ['node_modules', 'Thumbs.db', 'desktop.ini', '__MACOSX']
+const LFS_POINTER = 'version https://git-lfs.github.com/spec/'
+const LFS_POINTER_BYTES_MAX = 1024
 const REMOTE = /^(https?:)?\/\//i
 const ENTRIES = ['index', 'main'].flatMap(name => ['tsx', 'jsx', 'ts', 'js'].map(type => `src/${name}.${type}`))
 
@@ -41,6 +45,20 @@ export function readText(path, { fatal = true } = {}) {
     if (!fatal || !text.slice(0, 2).includes('\0')) return text
   } catch {}
   throw new Error(`${path} is not valid text: save the file as UTF-8`)
+}
+
+/** Returns the files below a directory, as relative paths with slashes. @param {string} dir @returns {string[]} */
+export const filesIn = dir =>
+  (existsSync(dir) ? readdirSync(dir, { withFileTypes: true }) : [])
+    .filter(({ name }) => !name.startsWith('.') && !IGNORED.includes(name))
+    .flatMap(entry => (entry.isDirectory() ? filesIn(join(dir, entry.name)).map(file => `${entry.name}/${file}`) : [entry.name]))
+    .sort()
+
+/** Throws if one of these files is what a clone without Git LFS has in its place. @param {string[]} paths */
+export function checkFetched(paths) {
+  const isShort = (/** @type {string} */ path) => (statSync(path, { throwIfNoEntry: false })?.size ?? Infinity) < LFS_POINTER_BYTES_MAX
+  const path = paths.find(it => isShort(it) && readFileSync(it, 'utf8').startsWith(LFS_POINTER))
+  if (path) throw new Error(`${path} is only a placeholder of Git LFS: run \`git lfs pull\``)
 }
 
 /** Returns the file of a package that one of these directories can import. @param {string} name @param {string[]} dirs */

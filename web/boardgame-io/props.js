@@ -3,6 +3,7 @@
 /** @import { Predict } from './predict.js' */
 /** @import { Connection, Table } from './sender.js' */
 
+import { messageOf } from './chat.js'
 import { isActive, Sender } from './sender.js'
 
 const ignore = () => {}
@@ -31,8 +32,10 @@ export class Seat {
 
   /** @param {Table} table */
   propsOf(table) {
-    const { seat, names, absent = [], isConnected } = table
-    const { G, ctx, plugins, log, _stateID, matchID, chatMessages = [] } = this.sender.shown(table.view)
+    const { seat, names, absent = [], isConnected, postBattleChat = [] } = table
+    const { G, ctx, plugins, log, _stateID, matchID, hasChat, chatMessages: earlier = [] } = this.sender.shown(table.view)
+    const chatMessages = [...earlier]
+    for (const it of hasChat ? postBattleChat : []) chatMessages.push(messageOf(chatMessages, it.seat, it.text))
     const matchData = names.map((name, id) => ({ id, name, isConnected: !absent.includes(id) }))
     this.#props = share(this.#props, {
       ...{ G, ctx, plugins, log, _stateID, matchID, matchData, chatMessages, isConnected },

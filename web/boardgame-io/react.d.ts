@@ -23,9 +23,11 @@ export interface BoardClient<G>
     isSending: boolean
     connection: string
     result?: unknown
+    postBattleChat: { seat: number; text: string }[]
   }> {
   choose(choice: Action): Promise<boolean>
   chooseOptional(choice: Action | Chat): Promise<boolean>
+  sendPostBattleChat(text: string): Promise<void>
 }
 
 /**

@@ -14,6 +14,7 @@
  * @property {number[]} [absent] The seats whose players are disconnected or have left.
  * @property {boolean} isOver
  * @property {boolean} isConnected
+ * @property {{ seat: number, text: string }[]} [postBattleChat]
  */
 
 /**
@@ -22,6 +23,7 @@
  * @property {(action: Action) => Promise<boolean>} [send] Absent while the server takes no action from this player.
  * @property {boolean} [isOptional] Whether the server does not wait for one.
  * @property {(message: Chat) => Promise<boolean>} [say]
+ * @property {(text: string) => unknown} [sayAfter] Takes the place of `say` after the end.
  */
 
 /**
@@ -103,8 +105,17 @@ export class Sender {
       }
     const group = (/** @type {string} */ prefix) =>
       Object.fromEntries(actions.filter(it => it.startsWith(prefix)).map(it => [it.slice(prefix.length), dispatcher(it)]))
-    const sendChatMessage = (/** @type {unknown} */ payload) => void this.#current().say?.({ chat: JSON.stringify(payload ?? null) })
+    const sendChatMessage = (/** @type {unknown} */ payload) => void this.#say(JSON.stringify(payload ?? null))
     return { moves: group('moves.'), events: group('events.'), undo: dispatcher('undo'), redo: dispatcher('redo'), sendChatMessage }
+  }
+
+  /** @param {string} text */
+  async #say(text) {
+    const before = this.#current()
+    if (!before.table?.isOver && (await before.say?.({ chat: text }))) return
+    // The battle may have ended while the message was on its way.
+    const { table, sayAfter } = this.#current()
+    if (table?.isOver && table.view.hasChat && table.seat !== undefined) sayAfter?.(text)
   }
 
   /** @param {Action} choice */

@@ -18,8 +18,8 @@ test('the usual shapes of gameover name a result, and no other shape does', () =
   for (const [winner, shapes] of [
     [0, ['0', 0, { winner: '0' }, { winner: 0, draw: false }, { winners: ['0'] }, { loser: '1' }, { winnerIDs: ['0'] }, { winner: { id: '0' } }]],
     [1, [{ winner: '1' }, { winner: ['1'] }, { loser: 0 }, board(['1', 5], ['0', 2])]],
-    [null, ['draw', { draw: true }, { tie: true }, { winner: 'draw' }, { winner: null }, { winners: ['0', '1'] }, board(['1', 2], ['0', 2])]],
-    [undefined, [true, 'w', 2, {}, ['1', '0'], { winners: [] }, { winner: '' }, { winner: 'red' }, { winners: ['0', '2'] }, { scores: [1, 2] }, board(['1', 2], ['0', 5])]],
+    [null, ['draw', { draw: true }, { tie: true }, { winner: 'draw' }, { winner: null }, { winners: [] }, { winners: ['0', '1'] }, board(['1', 2], ['0', 2])]],
+    [undefined, [true, 'w', 2, {}, ['1', '0'], { winner: '' }, { winner: 'red' }, { winners: ['0', '2'] }, { scores: [1, 2] }, board(['1', 2], ['0', 5])]],
   ]) for (const shape of shapes) assert.equal(result(shape)?.winner, winner, JSON.stringify(shape))
   assert.deepEqual(result({ loser: '1' }, 3).winners, [0, 2])
   assert.deepEqual(result({ draw: true, winners: ['1', '2'] }, 3).winners, [1, 2])

@@ -11,6 +11,13 @@ use base64::write::EncoderWriter;
 pub use serverv2_machine::limits::{ASSET_FILES_MAX, ASSETS_BYTES_MAX};
 use serverv2_machine::{ASSET_CHUNK_BYTES, Asset, Digest};
 use sha2::{Digest as _, Sha256};
+use unicode_normalization::UnicodeNormalization as _;
+
+/// What Windows and macOS leave in a directory, besides hidden files.
+const SYSTEM_FILES: [&str; 4] = ["Thumbs.db", "desktop.ini", "__MACOSX", "Icon\r"];
+/// The start of the text that a clone without Git LFS has in place of a file.
+pub(super) const LFS_POINTER: &str = "version https://git-lfs.github.com/spec/";
+pub(super) const IS_LFS_POINTER: &str = "it is only a placeholder of Git LFS; run `git lfs pull`";
 
 /// The assets in a pack's directory, by their path below the asset directory.
 pub type AssetFiles = BTreeMap<String, AssetFile>;
@@ -139,6 +146,21 @@ pub(super) struct Listing {
     pub(super) left_out: BTreeMap<String, &'static str>,
 }
 
+impl Listing {
+    /// Leaves out the placeholders of Git LFS, which takes a read of each file.
+    pub(super) fn without_lfs_pointers(mut self) -> Self {
+        let is_pointer = |path: &Path| {
+            let mut start = [0; LFS_POINTER.len()];
+            File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+                && start == LFS_POINTER.as_bytes()
+        };
+        for (name, _) in self.assets.extract_if(.., |_, path| is_pointer(path)) {
+            self.left_out.insert(name, IS_LFS_POINTER);
+        }
+        self
+    }
+}
+
 pub(super) fn list(dir: &Path) -> Result<Listing, String> {
     let (mut found, mut dirs, mut seen) =
         (Listing::default(), vec![(String::new(), dir.to_owned())], 0);
@@ -147,12 +169,18 @@ pub(super) fn list(dir: &Path) -> Result<Listing, String> {
         for entry in std::fs::read_dir(&dir).map_err(unreadable)? {
             let entry = entry.map_err(unreadable)?;
             let kind = entry.file_type().map_err(unreadable)?;
-            let name = entry.file_name().to_string_lossy().into_owned();
+            // macOS may store `ä` as two code points.
+            let name: String = entry.file_name().to_string_lossy().nfc().collect();
             let path = format!("{prefix}{name}");
             seen += 1;
             if seen > ASSET_FILES_MAX {
                 return Err(format!("has more than {ASSET_FILES_MAX} files"));
-            } else if name.starts_with('.') {
+            } else if name.starts_with('.') || SYSTEM_FILES.contains(&&*name) {
+            } else if name == "node_modules" {
+                found.left_out.insert(
+                    path,
+                    "it holds installed packages; copy the files that the look needs",
+                );
             } else if kind.is_dir() {
                 dirs.push((path + "/", entry.path()));
             } else if !kind.is_file() {
@@ -163,8 +191,10 @@ pub(super) fn list(dir: &Path) -> Result<Listing, String> {
                 found
                     .left_out
                     .insert(path, "its type is not served; bundle it, or rename it to .bin");
-            } else {
-                found.assets.insert(path, entry.path());
+            } else if found.assets.insert(path.clone(), entry.path()).is_some() {
+                return Err(format!(
+                    "has two files named {path}, in different forms of Unicode: delete one"
+                ));
             }
         }
     }

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serverv2_base::text;
 use serverv2_machine::SeatRange;
 use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle, SeatCounts, nodejs};
+use unicode_normalization::UnicodeNormalization as _;
 
 use super::assets::{self, AssetFiles};
 use crate::manifest::{self, ManifestText, PackError};
@@ -28,6 +29,8 @@ const NAMED_MAX: usize = 50;
 /// A scripted pack in a directory of this node.
 #[derive(Clone, Debug)]
 pub struct LocalPack {
+    /// The directory.
+    pub dir: PathBuf,
     /// Its rules and look.
     pub bundle: Arc<Bundle>,
     /// The assets of its look.
@@ -65,24 +68,29 @@ fn manifest(dir: &Path) -> Result<Option<RulesManifest>, PackError> {
 
 /// Loads the rules in a pack directory. Returns `None` if the pack has no scripted rules.
 pub fn read(dir: &Path) -> Result<Option<Bundle>, PackError> {
-    Ok(read_files(dir)?.map(|pack| Arc::unwrap_or_clone(pack.bundle)))
+    Ok(read_files(dir, None)?.map(|pack| Arc::unwrap_or_clone(pack.bundle)))
 }
 
 /// Like [`read`], but also returns where the assets are, and logs what is [left out](left_out).
 pub fn read_local(dir: &Path) -> Result<Option<LocalPack>, PackError> {
-    let Some(pack) = read_files(dir)? else { return Ok(None) };
+    let Some(pack) = read_files(dir, None)? else { return Ok(None) };
     for warning in left_out(dir) {
         tracing::warn!(pack = pack.bundle.id, warning, "a part of a pack is not used");
     }
     Ok(Some(pack))
 }
 
-fn read_files(dir: &Path) -> Result<Option<LocalPack>, PackError> {
+/// Reads a pack as a node does that runs it in this engine, which this host need not have.
+pub fn read_for_engine(dir: &Path, engine: &str) -> Result<Option<LocalPack>, PackError> {
+    read_files(dir, Some(engine))
+}
+
+fn read_files(dir: &Path, engine: Option<&str>) -> Result<Option<LocalPack>, PackError> {
     let Some(manifest) = manifest(dir)? else { return Ok(None) };
     let Some(file) = manifest.rules else { return Ok(None) };
     let source = read_named(dir, "rules", &file, FILE_BYTES_MAX)?;
     // The source map is optional. Without it, exceptions refer to lines of the bundle.
-    let map = read_text(&dir.join(format!("{file}.map")), FILE_BYTES_MAX).ok().map(Into::into);
+    let map = read_text(&locate(dir, &format!("{file}.map")), FILE_BYTES_MAX).ok().map(Into::into);
     let (id, version) = (manifest.id, manifest.version);
     let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
     let rule_sets = rulesets::read(dir)?;
@@ -94,18 +102,20 @@ fn read_files(dir: &Path) -> Result<Option<LocalPack>, PackError> {
         bundle = bundle.with_seats(seats);
     }
     if let Some(major) = nodejs_major(&manifest.engine) {
-        let installed = nodejs::installed();
         let named = manifest.engine.as_str().unwrap_or_default().trim().to_lowercase();
-        let found = installed.find(&named).or_else(|_| installed.of_major(major));
-        let found = found.map_err(|reason| reject(manifest::FILE, reason))?;
-        if named.contains('/') && named != found.engine {
+        let own = || {
+            let installed = nodejs::installed();
+            let found = installed.find(&named).or_else(|_| installed.of_major(major));
+            found.map(|it| it.engine.as_str()).map_err(|reason| reject(manifest::FILE, reason))
+        };
+        let engine = engine.map_or_else(own, Ok)?;
+        if named.contains('/') && named != engine {
             let reason = format!(
-                "asks for the engine {named}, but the installed Node.js provides {}: write \"node-{major}\" to accept that",
-                found.engine
+                "asks for the engine {named}, but the installed Node.js provides {engine}: write \"node-{major}\" to accept that"
             );
             return Err(reject(manifest::FILE, reason));
         }
-        bundle = bundle.with_engine(&found.engine);
+        bundle = bundle.with_engine(engine);
     }
     RuleSets::from_bundle(&bundle)?;
     let mut files = AssetFiles::new();
@@ -113,13 +123,14 @@ fn read_files(dir: &Path) -> Result<Option<LocalPack>, PackError> {
         bundle = bundle.with_look(&read_named(dir, "look", &look, LOOK_BYTES_MAX)?);
         if let Some(name) = manifest.assets.as_str() {
             let assets = assets::list(&inside(dir, "assets", name)?);
-            let assets = assets.and_then(|listing| assets::read(listing.assets));
+            let assets =
+                assets.and_then(|listing| assets::read(listing.without_lfs_pointers().assets));
             let (found, hash) = assets.map_err(|reason| reject(name, reason))?;
             (files, bundle) = (found, bundle.with_assets(hash));
         }
     }
     let bundle = bundle.checked().map_err(|error| reject(&file, error.to_string()))?;
-    Ok(Some(LocalPack { bundle: bundle.into(), assets: files.into() }))
+    Ok(Some(LocalPack { dir: dir.to_owned(), bundle: bundle.into(), assets: files.into() }))
 }
 
 fn nodejs_major(engine: &serde_json::Value) -> Option<u32> {
@@ -162,14 +173,12 @@ pub fn left_out(dir: &Path) -> Vec<String> {
         let form = r#""engine" must be "quickjs", or a major version of Node.js like "node-26""#;
         lines.push(format!("{}: the rules run in QuickJS, because {form}", manifest::FILE));
     }
-    let (Some(name), Some(_)) = (manifest.assets.as_str(), &manifest.look) else {
+    let Some(files) = assets_left_out(dir, &manifest) else {
         let is_unused = !manifest.assets.is_null();
         let reason = "\"assets\" is ignored: it must name a directory, and needs a \"look\"";
         lines.extend(is_unused.then(|| format!("{}: {reason}", manifest::FILE)));
         return lines;
     };
-    let listing = inside(dir, "assets", name).ok().and_then(|dir| assets::list(&dir).ok());
-    let files = listing.unwrap_or_default().left_out;
     let named = files.iter().take(NAMED_MAX);
     lines.extend(named.map(|(file, reason)| format!("the asset {file:?} is left out: {reason}")));
     if files.len() > NAMED_MAX {
@@ -178,20 +187,48 @@ pub fn left_out(dir: &Path) -> Vec<String> {
     lines
 }
 
+/// Returns the reason for each asset that is left out, if the pack has assets.
+fn assets_left_out(dir: &Path, manifest: &RulesManifest) -> Option<BTreeMap<String, &'static str>> {
+    let name = manifest.assets.as_str().filter(|_| manifest.look.is_some())?;
+    let listing = inside(dir, "assets", name).ok().and_then(|dir| assets::list(&dir).ok());
+    Some(listing.unwrap_or_default().without_lfs_pointers().left_out)
+}
+
+/// Fails if the directory is from a clone without Git LFS. A node only warns of that, so that it can start.
+pub fn check_complete(dir: &Path) -> Result<(), PackError> {
+    let Some(manifest) = manifest(dir)? else { return Ok(()) };
+    let mut files = assets_left_out(dir, &manifest).into_iter().flatten();
+    let Some((name, reason)) = files.find(|(_, it)| *it == assets::IS_LFS_POINTER) else {
+        return Ok(());
+    };
+    Err(reject(&format!("{}/{name}", manifest.assets.as_str().unwrap_or_default()), reason.into()))
+}
+
 /// Reads the file that the manifest names under `key`.
 fn read_named(dir: &Path, key: &str, file: &str, bytes_max: u64) -> Result<String, PackError> {
-    read_text(&inside(dir, key, file)?, bytes_max).map_err(|reason| reject(file, reason))
+    let text = read_text(&inside(dir, key, file)?, bytes_max).map_err(|it| reject(file, it))?;
+    if text.starts_with(assets::LFS_POINTER) {
+        return Err(reject(file, assets::IS_LFS_POINTER.into()));
+    }
+    Ok(text)
 }
 
 fn inside(dir: &Path, key: &str, file: &str) -> Result<PathBuf, PackError> {
-    let is_inside = Path::new(file)
+    let is_inside = Path::new(&file.replace('\\', "/"))
         .components()
         .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
     if !is_inside {
         let reason = format!("\"{key}\" must name a file inside the pack directory, not {file:?}");
         return Err(reject(manifest::FILE, reason));
     }
-    Ok(dir.join(file))
+    Ok(locate(dir, file))
+}
+
+/// Finds a file that the manifest names, as any system writes its path and its letters.
+fn locate(dir: &Path, file: &str) -> PathBuf {
+    let file = file.replace('\\', "/");
+    let spellings = [file.clone(), file.nfc().collect(), file.nfd().collect()];
+    spellings.iter().map(|it| dir.join(it)).find(|it| it.exists()).unwrap_or_else(|| dir.join(file))
 }
 
 fn read_text(path: &Path, bytes_max: u64) -> Result<String, String> {
@@ -207,10 +244,11 @@ fn reject(file: &str, reason: String) -> PackError {
 pub fn files(dir: &Path) -> Vec<PathBuf> {
     let named = manifest(dir).ok().flatten().map(|it| (it.rules, it.look, it.assets));
     let (rules, look, assets) = named.unwrap_or_default();
-    let assets = assets.as_str().and_then(|name| assets::list(&dir.join(name)).ok());
-    let rules = rules.into_iter().flat_map(|file| [dir.join(&file), dir.join(file + ".map")]);
+    let assets = assets.as_str().and_then(|name| assets::list(&locate(dir, name)).ok());
+    let rules =
+        rules.into_iter().flat_map(|file| [locate(dir, &file), locate(dir, &(file + ".map"))]);
     let look = look
-        .map(|file| dir.join(file))
+        .map(|file| locate(dir, &file))
         .into_iter()
         .chain(assets.unwrap_or_default().assets.into_values());
     let rule_sets = rulesets::paths(dir).unwrap_or_default();

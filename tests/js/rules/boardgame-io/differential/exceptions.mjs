@@ -66,6 +66,6 @@ export const EXCEPTIONS = {
   throws: { text: 'A move that throws in the browser is still sent.' },
   prediction: { text: 'A move does not show at once if it calls `Math.random`, or follows one in the same handler that does not.' },
   handler: { text: 'Moves from one handler, or from timers and effects, do not outdate each other. Those that a board makes when it first appears are never outdated.' },
-  end: { text: 'The end closes the battle: there is no further chat, `matchData` stays as it is, and a reload leaves the board. After a surrender or a loss on time, `isActive` is false and `ctx.gameover` stays unset.' },
+  end: { text: 'The end closes the battle: the chat goes on for an hour but is not stored, `matchData` stays as it is, and a reload leaves the board. After a surrender or a loss on time, `isActive` is false and `ctx.gameover` stays unset.' },
   limits: { text: 'Moves, undo, `log` and the chat have [limits](#limits).' },
 }
