@@ -16,15 +16,14 @@ use crate::call::RulesError;
 const RESERVE_DIVISOR: u64 = 8;
 /// The threads that a new runner is assumed to need. One in Node.js has seven, and another while it ends a call.
 const THREADS_PER_RUNNER: u64 = 8;
-/// Time for which a shortage is reported. After a runner was ended for its memory, none starts for as long, so that its
-/// battles move to other nodes.
-const SHORTAGE_PERIOD: Duration = Duration::from_secs(2);
+/// Time for which a shortage is reported. After a runner was ended for its memory, its pool starts none for as long, so that
+/// its battles move to other nodes.
+pub(crate) const SHORTAGE_PERIOD: Duration = Duration::from_secs(2);
 
 /// Never held while a pool is called.
 static BUDGET: Mutex<Budget> = Mutex::new(Budget {
     bounds: Resources { processes: u64::MAX, bytes: u64::MAX },
     used: Resources { processes: 0, bytes: 0 },
-    killed_at: None,
     shortage: None,
 });
 
@@ -57,7 +56,6 @@ impl From<Shortage> for RulesError {
 struct Budget {
     bounds: Resources,
     used: Resources,
-    killed_at: Option<Instant>,
     shortage: Option<(Shortage, Instant)>,
 }
 
@@ -71,9 +69,8 @@ impl Drop for Permit {
 }
 
 impl Permit {
-    /// Returns a permit for the runner that loads a bundle. It is never refused, because rules that do not load count as
-    /// broken.
-    pub(crate) fn for_loading() -> Self {
+    /// Returns a permit whatever the bounds are.
+    pub(crate) fn regardless() -> Self {
         BUDGET.lock().used.processes += 1;
         Self(())
     }
@@ -83,9 +80,7 @@ impl Permit {
         let usable =
             |bound: u64| bound - if may_use_reserve { 0 } else { bound.div_ceil(RESERVE_DIVISOR) };
         let mut budget = BUDGET.lock();
-        if budget.used.bytes >= usable(budget.bounds.bytes)
-            || budget.killed_at.is_some_and(|at| at.elapsed() < SHORTAGE_PERIOD)
-        {
+        if budget.used.bytes >= usable(budget.bounds.bytes) {
             return Err(Shortage::Memory);
         }
         if budget.used.processes >= usable(budget.bounds.processes) {
@@ -100,13 +95,12 @@ impl Permit {
         may_use_reserve: bool,
         end_idle_runners: fn() -> bool,
     ) -> Result<Self, Shortage> {
-        let permit = Self::if_free(may_use_reserve).or_else(|_| {
+        Self::if_free(may_use_reserve).or_else(|_| {
             if end_idle_runners() {
                 measure();
             }
             Self::if_free(may_use_reserve)
-        });
-        permit.inspect_err(|it| BUDGET.lock().shortage = Some((*it, Instant::now())))
+        })
     }
 }
 
@@ -138,10 +132,9 @@ pub(crate) fn are_threads_scarce() -> bool {
     tasks::limit().is_some_and(|it| it.free < 2 * THREADS_PER_RUNNER)
 }
 
-/// Notes that a runner is being ended for its memory.
-pub(crate) fn note_kill() {
-    let (mut budget, now) = (BUDGET.lock(), Instant::now());
-    (budget.killed_at, budget.shortage) = (Some(now), Some((Shortage::Memory, now)));
+/// Notes that a battle has lost its runner, or got none.
+pub(crate) fn note_shortage(shortage: Shortage) {
+    BUDGET.lock().shortage = Some((shortage, Instant::now()));
 }
 
 /// Returns whether the rest of the memory is needed for the growth of running battles.

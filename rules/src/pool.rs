@@ -14,13 +14,14 @@ use serde_json::{Value as Json, json};
 use serverv2_platform::process::Memory;
 
 use self::line::{Backlog, Line};
-use crate::budget::{Permit, Shortage};
+use crate::budget::{self, Permit, SHORTAGE_PERIOD, Shortage};
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, RulesError};
 use crate::interpreter::Limits;
 use crate::process::Process;
 use crate::record::RulesVersion;
 use crate::runner::{Launch, Runner};
+use crate::usage::{self, PackUsage};
 
 /// Maximum number of battles per runner. With more, garbage collection pauses would be noticeable.
 const BATTLES_MAX: usize = 32;
@@ -114,6 +115,9 @@ pub struct Pool {
     time_slice: Mutex<Duration>,
     lowest_save_cost: Mutex<Option<Duration>>,
     deadline: OnceLock<Instant>,
+    /// The time at which a runner was last ended for its memory.
+    killed_at: Mutex<Option<Instant>>,
+    pub(crate) usage: Arc<Mutex<PackUsage>>,
 }
 
 impl Pool {
@@ -139,7 +143,8 @@ impl Pool {
             bundle.seats.iter().for_each(|seats| rule_set["seats"] = json!(seats));
             rule_sets.push(rule_set);
         }
-        let start = || start_runner(Permit::for_loading(), &launch, &bundle, limits);
+        // Rules that do not load count as broken.
+        let start = || start_runner(Permit::regardless(), &launch, &bundle, limits);
         let (runner, info) = match start() {
             // Retry once: the runner may have been killed or stopped externally.
             Err(RulesError::RunnerLost(_)) => start()?,
@@ -149,6 +154,7 @@ impl Pool {
             Mutex::new(WorkerSlots { active: vec![WorkerSlot::new(runner, &bundle)], spare: None });
         let (version, starting, battles) = Default::default();
         let pool = Arc::new(Self {
+            usage: usage::of_pack(&bundle.id),
             launch,
             bundle,
             version,
@@ -161,6 +167,7 @@ impl Pool {
             time_slice: Mutex::new(TIME_SLICE),
             lowest_save_cost: Mutex::default(),
             deadline: OnceLock::new(),
+            killed_at: Mutex::default(),
         });
         registry::register(&pool);
         Ok(pool)
@@ -189,6 +196,11 @@ impl Pool {
     pub(crate) fn note_save_cost(&self, cost: Duration) {
         let mut lowest = self.lowest_save_cost.lock();
         *lowest = Some(lowest.map_or(cost, |it| it.min(cost)));
+    }
+
+    /// Counts a battle that has ended because the rules failed.
+    pub fn count_failed_battle(&self) {
+        self.usage.lock().failed_battles += 1;
     }
 
     /// Returns the information that the bundle reported when it was loaded.
@@ -273,6 +285,7 @@ impl Pool {
         let free_capacity: usize = slots.active.iter().map(|slot| slot.free_capacity()).sum();
         if free_capacity < SPARE_BELOW
             && slots.spare.is_none()
+            && !self.is_held_back()
             && let Ok(permit) = Permit::if_free(false)
         {
             let (launch, bundle, limits) = (self.launch.clone(), self.bundle.clone(), self.limits);
@@ -284,13 +297,28 @@ impl Pool {
         Some(slot)
     }
 
+    fn is_held_back(&self) -> bool {
+        self.killed_at.lock().is_some_and(|at| at.elapsed() < SHORTAGE_PERIOD)
+    }
+
+    /// A pool without a runner gets one in spite of a shortage that another pool has caused.
+    fn permit(&self, may_use_reserve: bool) -> Result<Permit, Shortage> {
+        if self.is_held_back() {
+            return Err(Shortage::Memory);
+        }
+        Permit::acquire(may_use_reserve, registry::end_idle_runners).or_else(|shortage| {
+            let is_crowded_out = self.processes().is_empty() && registry::has_hoarder(shortage);
+            is_crowded_out.then(Permit::regardless).ok_or(shortage)
+        })
+    }
+
     fn acquire_fresh(&self, is_exclusive: bool) -> Result<Arc<WorkerSlot>, NoRunner> {
         let spare = self.slots.lock().spare.take();
         let runner = match spare.and_then(|spare| spare.join().ok()?.ok()) {
             Some(runner) => runner,
             None => {
-                let permit = Permit::acquire(is_exclusive, registry::end_idle_runners)
-                    .map_err(NoRunner::AtBound)?;
+                let permit = self.permit(is_exclusive).inspect_err(|it| budget::note_shortage(*it));
+                let permit = permit.map_err(NoRunner::AtBound)?;
                 let started = start_runner(permit, &self.launch, &self.bundle, self.limits);
                 started.map_err(NoRunner::Failed)?.0
             }

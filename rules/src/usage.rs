@@ -1,6 +1,7 @@
 //! Process-wide counters of the resources that rules use, for metrics.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -12,6 +13,33 @@ static CPU_MICROS: AtomicU64 = AtomicU64::new(0);
 static RESTARTS: AtomicU64 = AtomicU64::new(0);
 /// Process ids of the runners: the child processes that run the rules.
 static PROCESSES: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
+
+/// The counters of each pack, by its id. Its versions share them.
+static PACKS: Mutex<BTreeMap<String, Arc<Mutex<PackUsage>>>> = Mutex::new(BTreeMap::new());
+/// Number of packs from which those without a pool are forgotten.
+const PACKS_MAX: usize = 1_024;
+
+/// What the versions of one pack have done in this process.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PackUsage {
+    /// CPU time of their calls.
+    pub cpu: Duration,
+    /// Battles that have ended because the rules failed.
+    pub failed_battles: u64,
+}
+
+pub(crate) fn of_pack(id: &str) -> Arc<Mutex<PackUsage>> {
+    let mut packs = PACKS.lock();
+    if packs.len() >= PACKS_MAX {
+        packs.retain(|_, it| Arc::strong_count(it) > 1);
+    }
+    packs.entry(id.to_owned()).or_default().clone()
+}
+
+/// Reads the counters of each pack, by its id.
+pub fn usage_by_pack() -> Vec<(String, PackUsage)> {
+    PACKS.lock().iter().map(|(id, it)| (id.clone(), *it.lock())).collect()
+}
 
 /// Resources used by all rules of this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

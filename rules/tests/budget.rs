@@ -20,8 +20,10 @@ fn at_the_bound_only_battles_without_a_runner_wait() {
     // The other pool gives up its idle runner, and the third is reserved.
     running.extend((1..64).map(|_| Battle::started(&busy)));
     assert_eq!(budget::shortage(), None);
-    let mut waiting = Battle::new(&other);
+    let mut waiting = Battle::new(&busy);
     assert_eq!(waiting.start().unwrap_err(), Shortage::Processes.into());
+    // One pool does not keep another from its first runner.
+    drop(Battle::started(&other));
 
     for mut looping in running.drain(..2) {
         looping.battle_handle.set_time_limit(Duration::from_millis(250));

@@ -175,6 +175,7 @@ impl BattleHandle {
             None => slot.call(request, time_limit)?,
         };
         self.cpu += reply.cost.cpu;
+        self.pool.usage.lock().cpu += reply.cost.cpu;
         self.last_call_cpu = reply.cost.cpu;
         self.heap = self.heap.saturating_add_signed(reply.cost.heap_growth);
         // After a reply that was never read, the runner has other bases. It starts afresh once the battle has left it.

@@ -1,11 +1,11 @@
 //! The engines for scripted rules, which are loaded when they are needed and unloaded afterwards.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serverv2_machine::PackRef;
-use serverv2_machine::limits::PACKS_PER_NODE_MAX;
 use serverv2_rules::{Bundle, RulesError};
 use tracing::{info, warn};
 
@@ -14,10 +14,19 @@ use crate::manifest::PackError;
 use crate::scripted::pack::{self, LocalPack, stored};
 use crate::scripted::{self, ScriptedEngine};
 
+/// Number of loaded packs from which a new one replaces the one that has been idle longest.
+const LOADED_MAX: usize = 64;
+
 /// The engine for one version of scripted rules.
 pub(super) struct LoadedRules {
     engine: Arc<ScriptedEngine>,
     used_at: Instant,
+}
+
+impl LoadedRules {
+    fn is_idle(&self) -> bool {
+        Arc::strong_count(&self.engine) == 1 && self.engine.is_idle()
+    }
 }
 
 impl Engines {
@@ -29,14 +38,22 @@ impl Engines {
         })
     }
 
-    /// Returns the pack's bundle, if it has scripted rules that are loaded on this node.
+    /// Whether these rules are loaded, and were used within this time.
+    pub fn was_used_within(&self, pack: &PackRef, time: Duration) -> bool {
+        self.scripted.lock().get(pack).is_some_and(|loaded| loaded.used_at.elapsed() < time)
+    }
+
+    /// Returns the pack's bundle, if it has scripted rules that are loaded or local.
     pub fn bundle(&self, pack: &PackRef) -> Option<Arc<Bundle>> {
-        self.scripted(pack).map(|engine| engine.bundle().clone())
+        let loaded = self.scripted(pack).map(|engine| engine.bundle().clone());
+        loaded.or_else(|| Some(self.local(pack)?.bundle))
     }
 
     pub(super) fn load_stored(&self, pack: &PackRef) -> Option<Arc<ScriptedEngine>> {
-        let fetch = self.fetch.get()?;
-        let bundle = Arc::new(stored::decode(|part| fetch(pack, part))?);
+        let bundle = match self.local(pack) {
+            Some(local) => local.bundle,
+            None => Arc::new(stored::decode(|part| self.fetch.get()?(pack, part))?),
+        };
         if scripted::reference(&bundle) != *pack {
             warn!(%pack, "the rules stored in the Raft log do not match their pack reference");
             return None;
@@ -60,35 +77,43 @@ impl Engines {
         if let Some(engine) = self.scripted(&reference) {
             return Ok(engine);
         }
-        // A separate lock prevents loading twice without blocking battles that use other rules.
-        let _loading = self.loading.lock();
+        let lock = self.loading_lock(&reference);
+        let _loading = lock.lock();
         if let Some(engine) = self.scripted(&reference) {
             return Ok(engine);
         }
         let engine = Arc::new(ScriptedEngine::new(bundle.clone())?);
-        if self.scripted.lock().len() >= PACKS_PER_NODE_MAX {
-            self.unload(&[], Duration::ZERO);
-        }
+        drop(self.take_surplus());
         info!(pack = bundle.id, version = bundle.version, %reference, "loaded rules");
         let loaded = LoadedRules { engine: engine.clone(), used_at: Instant::now() };
         self.scripted.lock().insert(reference, loaded);
         Ok(engine)
     }
 
-    /// Unloads the rules that have no battle, except for `kept`, the packs that the node started with, and the version
-    /// that was used last, if that was within `linger`. Ends the idle interpreters of the others. May block while they stop.
-    pub fn unload(&self, kept: &[PackRef], linger: Duration) {
-        let is_unused = |pack: &PackRef, loaded: &LoadedRules| {
-            let is_idle = Arc::strong_count(&loaded.engine) == 1 && loaded.engine.is_idle();
-            is_idle && !kept.contains(pack) && !self.is_initial(pack)
-        };
+    fn take_surplus(&self) -> Option<LoadedRules> {
         let mut all = self.scripted.lock();
-        let unused = all.iter().filter(|(pack, loaded)| is_unused(pack, loaded));
-        let last = unused.map(|(_, loaded)| loaded.used_at).max();
-        let last = last.filter(|at| at.elapsed() < linger);
-        let unloaded: Vec<_> = all
-            .extract_if(.., |pack, loaded| is_unused(pack, loaded) && Some(loaded.used_at) != last)
-            .collect();
+        let idle = all.iter().filter(|(_, loaded)| all.len() >= LOADED_MAX && loaded.is_idle());
+        let oldest = idle.min_by_key(|(_, loaded)| loaded.used_at)?.0.clone();
+        all.remove(&oldest)
+    }
+
+    /// Returns the lock that keeps a pack from being loaded twice. Rules that are slow to load delay no others.
+    fn loading_lock(&self, pack: &PackRef) -> Arc<Mutex<()>> {
+        let mut locks = self.loading.lock();
+        locks.retain(|_, lock| lock.strong_count() > 0);
+        let lock = locks.get(pack).and_then(Weak::upgrade).unwrap_or_default();
+        locks.insert(pack.clone(), Arc::downgrade(&lock));
+        lock
+    }
+
+    /// Unloads the rules that have no battle and were not used within `linger`, except for `kept`. Ends the idle interpreters
+    /// of the others. May block while they stop.
+    pub fn unload(&self, kept: &[PackRef], linger: Duration) {
+        let mut all = self.scripted.lock();
+        let is_unused = |pack: &PackRef, loaded: &mut LoadedRules| {
+            loaded.is_idle() && loaded.used_at.elapsed() >= linger && !kept.contains(pack)
+        };
+        let unloaded: Vec<_> = all.extract_if(.., is_unused).collect();
         let remaining: Vec<_> = all.values().map(|loaded| loaded.engine.clone()).collect();
         // The interpreters stop without the lock.
         drop(all);
@@ -194,11 +219,12 @@ mod tests {
             engines.rescan(dir.path()).unwrap().0.remove(0).1
         });
         let loaded = || versions.each_ref().map(|pack| engines.is_loaded(pack));
-        engines.unload(&versions[2..3], Duration::MAX);
-        assert_eq!(loaded(), [true, false, true, true]);
-        engines.unload(&[], Duration::ZERO);
-        assert_eq!(loaded(), [true, false, false, false]);
+        engines.unload(&[], Duration::MAX);
+        assert_eq!(loaded(), [true; 4]);
+        engines.unload(&versions[2..3], Duration::ZERO);
+        assert_eq!(loaded(), [false, false, true, false]);
         let local = versions.each_ref().map(|pack| engines.local(pack).is_some());
         assert_eq!(local, [true, false, false, true]);
+        assert!(engines.get(&versions[0]).is_some(), "it is loaded again from this node's copy");
     }
 }

@@ -87,7 +87,9 @@ impl Worker {
     pub(super) fn finish_replay(&mut self, Replayed { id, room, work: pending }: Replayed) {
         // Kept to the end, so that the clocks stay paused until the waiting players have been served.
         let placeholder = self.replaying.remove(&id);
-        self.steps.note_return(id);
+        if let Some(parked) = self.steps.note_return(id) {
+            run_in_thread("battles-helper", parked);
+        }
         if placeholder.as_ref().is_some_and(|placeholder| placeholder.missed_reconcile) {
             self.mailbox.request_reconcile();
         }
@@ -131,6 +133,13 @@ pub(super) fn start_thread(name: &str) -> Sender<Job> {
         debug!(%error, name, "failed to start a thread");
     }
     jobs
+}
+
+/// Runs a job in a new thread, or in this one if none can be started.
+pub(super) fn run_in_thread(name: &str, job: Job) {
+    if let Err(SendError(job)) = start_thread(name).send(job) {
+        job();
+    }
 }
 
 /// Replays inputs. An engine panic permanently breaks the replica, because another rebuild would replay the same

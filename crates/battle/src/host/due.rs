@@ -80,6 +80,8 @@ impl Worker {
                                 let is_new = previous.is_none_or(|(it, _)| it != failed.after);
                                 if is_new {
                                     count(&self.errors.failed);
+                                    let engine = self.engines.scripted(room.pack());
+                                    engine.iter().for_each(|it| it.count_failed_battle());
                                 }
                                 if room.replica.has_history() {
                                     let record = room.replica.battle().record();

@@ -1,13 +1,13 @@
 //! Runs the work of scripted battles on a helper thread, so that a worker need not wait for slow rules.
 //!
 //! The worker normally waits for its helper. After [`WAIT_MAX`] it leaves the helper with that room, and continues with a
-//! new one. The room then returns like one that was replayed (`host/background.rs`).
+//! new one. The room then returns like one that was replayed (`host/background.rs`). A pack has only so many helpers,
+//! and its further work waits for one of them (`host/owned/schedule.rs`).
 
-use std::sync::Arc;
 use std::sync::mpsc::{SendError, sync_channel};
 use std::time::Duration;
 
-use serverv2_machine::RoomId;
+use serverv2_machine::{PackRef, RoomId};
 
 use super::background::{ReplayInProgress, start_thread};
 use super::mailbox::Replayed;
@@ -17,10 +17,17 @@ use super::worker::Worker;
 
 /// Time for which a worker's other rooms wait for one work item or round.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(100);
-/// Maximum number of busy helpers per worker. At this number, the worker waits for as long as the work takes.
-const HELPERS_MAX: usize = 16;
+/// Time for which the rooms of other packs wait for a pack that is slow already.
+pub(super) const SLOW_WAIT_MAX: Duration = Duration::from_millis(2);
 
 impl Worker {
+    /// Returns the time for which this worker waits for work of this pack.
+    pub(super) fn wait_for(&self, pack: &PackRef) -> Duration {
+        let delays_others =
+            self.steps.is_slow(pack) && self.rooms.values().any(|room| room.pack() != pack);
+        if delays_others { SLOW_WAIT_MAX } else { WAIT_MAX }
+    }
+
     /// Like [`Self::apply`], for a room that has been taken out of this worker. Returns `None` if the work is slow.
     pub(super) fn apply_on_helper(
         &mut self,
@@ -29,7 +36,7 @@ impl Worker {
         work: RoomWork,
         reconcile: bool,
     ) -> Option<RoomWork> {
-        let mut helper = self.without_rooms();
+        let (mut helper, pack) = (self.without_rooms(), room.pack().clone());
         // This channel has no buffer, so a result that the worker does not take comes back to the helper.
         let (done, result) = sync_channel(0);
         let job = Box::new(move || {
@@ -47,25 +54,32 @@ impl Worker {
                 helper.mailbox.return_replayed(late);
             }
         });
+        if !self.steps.has_helper(&pack) {
+            drop(result);
+            self.steps.park(&pack, id, job);
+            self.hold(id);
+            return None;
+        }
         let sent = self.helper.get_or_insert_with(|| start_thread("battles-helper")).send(job);
-        let wait = match &sent {
-            Err(_) => Duration::ZERO,
-            Ok(()) if Arc::strong_count(&self.helper_count) > HELPERS_MAX => Duration::MAX,
-            Ok(()) => WAIT_MAX,
-        };
+        let wait = if sent.is_ok() { self.wait_for(&pack) } else { Duration::ZERO };
         if let Ok(Replayed { room, work, .. }) = result.recv_timeout(wait) {
             self.rooms.extend(room.ok().flatten().map(|room| (id, room)));
             return Some(work);
         }
         drop(result);
         self.helper = None;
-        self.steps.slow.insert(id);
-        self.replaying.insert(id, ReplayInProgress::default());
-        self.mailbox.hold(id);
+        self.steps.note_slow(&pack, id);
+        self.hold(id);
         // The thread could not be started.
         if let Err(SendError(job)) = sent {
             job();
         }
         None
+    }
+
+    /// Holds the work of a room that has left this worker, until it returns.
+    pub(super) fn hold(&mut self, id: RoomId) {
+        self.replaying.insert(id, ReplayInProgress::default());
+        self.mailbox.hold(id);
     }
 }

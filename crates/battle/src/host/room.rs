@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
     AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleWithReason, EndWithDetails,
-    FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SaveCheckpoint, SocketId,
+    FailBattle, LogTime, NodeId, PackRef, ResumeBattle, RoomId, SaveCheckpoint, SocketId,
 };
 use serverv2_raft::log_limited;
 
@@ -98,9 +98,13 @@ impl HostedRoom {
         }
     }
 
+    pub(super) fn pack(&self) -> &PackRef {
+        &self.replica.setup().pack
+    }
+
     /// Whether the battle has scripted rules. Its coordinator is then its owner.
     pub(super) fn is_scripted(&self) -> bool {
-        self.replica.setup().pack.is_scripted()
+        self.pack().is_scripted()
     }
 
     /// Whether the room has to leave its worker before it can continue, for example for a replay.

@@ -37,9 +37,8 @@ pub(super) struct Worker {
     /// Rooms that are being replayed, and the job queue of the replay thread.
     pub(super) replaying: HashMap<RoomId, ReplayInProgress>,
     pub(super) replays: Option<Sender<Job>>,
-    /// The job queue of the current helper thread, and a reference that each busy helper shares.
+    /// The job queue of the current helper thread.
     pub(super) helper: Option<Sender<Job>>,
-    pub(super) helper_count: Arc<()>,
     pub(super) batcher: EmitBatcher,
     /// Rooms ordered by their next poll time. Entries of rooms that are gone or were replaced are skipped.
     pub(super) poll_schedule: BTreeSet<(Instant, RoomId)>,
@@ -71,7 +70,6 @@ impl Worker {
             replaying: HashMap::new(),
             replays: None,
             helper: None,
-            helper_count: Arc::default(),
             batcher,
             poll_schedule: BTreeSet::new(),
             periodic_poll: Instant::now(),
@@ -82,15 +80,7 @@ impl Worker {
     pub(super) fn without_rooms(&self) -> Self {
         let _runtime = self.runtime.enter();
         let Self { exchange, engines, recordings, mailbox, errors, batcher, .. } = self;
-        let worker = Self::new(
-            exchange,
-            engines,
-            recordings,
-            mailbox.clone(),
-            errors.clone(),
-            batcher.clone(),
-        );
-        Self { helper_count: self.helper_count.clone(), ..worker }
+        Self::new(exchange, engines, recordings, mailbox.clone(), errors.clone(), batcher.clone())
     }
 
     fn is_scripted(&self, id: RoomId, work: &RoomWork) -> bool {
@@ -130,6 +120,12 @@ impl Worker {
     /// or a setback interrupts the work, the rest waits for it.
     pub(super) fn deliver(&mut self, id: RoomId, work: RoomWork, reconcile: bool) {
         let takes_step = work.takes_step;
+        // A live battle may have been stored as a correspondence battle, and loaded again at once.
+        if let Some((setup, room)) = work.setup.as_ref().zip(self.rooms.get(&id))
+            && setup.clocks != room.replica.setup().clocks
+        {
+            self.rooms.remove(&id);
+        }
         let rest = if (work.calls_rules() || self.rooms.get(&id).is_some_and(HostedRoom::is_busy))
             && self.is_scripted(id, &work)
             && !self.rooms.get(&id).is_some_and(|it| it.is_light(&work, self.cluster.node()))

@@ -1,13 +1,12 @@
 //! Builds the replica of a battle with an owner: by a replay, or from the owner's copy.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::mpsc::Sender;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{BattleSetup, Checkpoint, NumberedInput, RoomId, RuleSetId};
+use serverv2_machine::{BattleSetup, Checkpoint, NumberedInput, PackRef, RoomId, RuleSetId};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tracing::debug;
@@ -135,12 +134,12 @@ impl Description {
     }
 }
 
-/// A worker's replays. They run one at a time on a thread of their own, first where a choice waits.
+/// A worker's replays. Those of one pack run one at a time on a thread of their own, first where a choice waits.
 #[derive(Default)]
 pub(in crate::host) struct RebuildQueue {
-    /// At most one for each room. A job reads its inputs only when it runs, so one that waits is small.
-    jobs: Mutex<VecDeque<(RoomId, Job)>>,
-    thread: OnceLock<Sender<Job>>,
+    /// The jobs that wait for each running thread, at most one for each room. A job reads its inputs only when it runs, so
+    /// one that waits is small.
+    jobs: Mutex<BTreeMap<PackRef, VecDeque<(RoomId, Job)>>>,
 }
 
 impl RebuildQueue {
@@ -148,25 +147,41 @@ impl RebuildQueue {
     pub(super) async fn run<T: Send + 'static>(
         self: &Arc<Self>,
         mailbox: &Arc<Mailbox>,
-        room: RoomId,
+        (room, pack): (RoomId, &PackRef),
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
         let (done, result) = oneshot::channel();
-        self.jobs.lock().push_back((
-            room,
-            Box::new(|| _ = done.send(catch_unwind(AssertUnwindSafe(work)).ok())),
-        ));
-        let (queue, mailbox) = (self.clone(), mailbox.clone());
-        let run_next = Box::new(move || {
-            let rooms: Vec<RoomId> = queue.jobs.lock().iter().map(|(room, _)| *room).collect();
-            let at = mailbox.most_urgent(&rooms);
-            let next = queue.jobs.lock().remove(at);
-            next.into_iter().for_each(|(_, job)| job());
-        });
-        // If the thread could not be started, the replay runs on the blocking pool.
-        if let Err(unsent) = self.thread.get_or_init(|| start_thread("replays")).send(run_next) {
-            tokio::task::spawn_blocking(unsent.0);
+        let job = Box::new(|| _ = done.send(catch_unwind(AssertUnwindSafe(work)).ok()));
+        if self.push(pack, room, job) {
+            let (queue, mailbox, pack) = (self.clone(), mailbox.clone(), pack.clone());
+            let run_all = Box::new(move || {
+                std::iter::from_fn(|| queue.pop(&pack, &mailbox)).for_each(|job| job());
+            });
+            // If the thread could not be started, the replays run on the blocking pool.
+            if let Err(unsent) = start_thread("replays").send(run_all) {
+                tokio::task::spawn_blocking(unsent.0);
+            }
         }
         result.await.ok()?
+    }
+
+    /// Returns whether the pack needs a thread.
+    fn push(&self, pack: &PackRef, room: RoomId, job: Job) -> bool {
+        let mut jobs = self.jobs.lock();
+        let has_thread = jobs.contains_key(pack);
+        jobs.entry(pack.clone()).or_default().push_back((room, job));
+        !has_thread
+    }
+
+    /// After `None`, the pack's thread has to end.
+    fn pop(&self, pack: &PackRef, mailbox: &Mailbox) -> Option<Job> {
+        let rooms: Vec<RoomId> = self.jobs.lock().get(pack)?.iter().map(|it| it.0).collect();
+        let at = mailbox.most_urgent(&rooms);
+        let mut jobs = self.jobs.lock();
+        let next = jobs.get_mut(pack)?.remove(at);
+        if next.is_none() {
+            jobs.remove(pack);
+        }
+        next.map(|(_, job)| job)
     }
 }

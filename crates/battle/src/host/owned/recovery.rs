@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_machine::limits::OUTAGE_MAX_MS;
-use serverv2_machine::{FailBattle, LogTime, NodeId, RoomId, SuspendBattle};
+use serverv2_machine::{FailBattle, LogTime, Machine, NodeId, PackRef, RoomId, SuspendBattle};
 use serverv2_raft::log_limited;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -233,6 +233,11 @@ impl Recovery {
         read.value
     }
 
+    fn pack(&self) -> Option<PackRef> {
+        let pack = |machine: &Machine| Some(machine.room(self.id)?.setup.pack.clone());
+        self.exchange.cluster.read(|machine, _| pack(machine)).value
+    }
+
     /// Waits before the next try, and then hands the battle to another node if this one owns it.
     async fn back_off(&mut self, standing: Standing, why: &str) {
         let (cluster, room) = (&self.exchange.cluster, self.id);
@@ -315,6 +320,9 @@ impl Recovery {
         mut trusts_checkpoint: bool,
     ) -> Result<bool, RebuildError> {
         let panicked = || RebuildError::Invalid("the engine panicked".to_owned());
+        let gone = || RebuildError::NoProcess("the room is gone".to_owned());
+        let pack = self.pack().ok_or_else(gone)?;
+        let key = (self.id, &pack);
         if let Some(mut room) =
             self.room.take_if(|it| it.replica.is_sound() && it.replica.has_rules())
         {
@@ -322,9 +330,9 @@ impl Recovery {
                 room.replica.owned_mut().into_iter().for_each(|it| it.restart_rules());
                 room
             };
-            let room = self.room.insert(
-                self.rebuilds.run(&self.mailbox, self.id, restart).await.ok_or_else(panicked)?,
-            );
+            let room = self
+                .room
+                .insert(self.rebuilds.run(&self.mailbox, key, restart).await.ok_or_else(panicked)?);
             let Some(trouble) = room.replica.trouble().cloned() else { return Ok(false) };
             room.replica.drop_rules();
             match trouble {
@@ -341,15 +349,14 @@ impl Recovery {
             self.errors.clone(),
         );
         let rebuild = move || {
-            let source = Source::read(&cluster, id, until)
-                .ok_or_else(|| RebuildError::NoProcess("the room is gone".to_owned()))?;
+            let source = Source::read(&cluster, id, until).ok_or_else(gone)?;
             source.rebuild(&engines, trusts_checkpoint, |it| {
                 report_difference(&errors, id, it.error().unwrap_or_default());
             })
         };
         let is_owner = standing.owner == self.exchange.cluster.node();
         let (replica, is_given_up) =
-            match self.rebuilds.run(&self.mailbox, id, rebuild).await.ok_or_else(panicked)? {
+            match self.rebuilds.run(&self.mailbox, key, rebuild).await.ok_or_else(panicked)? {
                 Err(RebuildError::Diverged(replica)) if is_owner && replica.has_diverged() => {
                     (*replica, true)
                 }

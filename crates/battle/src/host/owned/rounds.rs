@@ -11,9 +11,8 @@ use serverv2_machine::RoomId;
 use serverv2_rules::{CallEnd, PendingCall, Round};
 use tracing::error;
 
-use crate::host::background::ReplayInProgress;
 use crate::host::mailbox::Replayed;
-use crate::host::offload::WAIT_MAX;
+use crate::host::offload::{SLOW_WAIT_MAX, WAIT_MAX};
 use crate::host::repair::count;
 use crate::host::room::HostedRoom;
 use crate::host::work::RoomWork;
@@ -54,7 +53,14 @@ impl Worker {
     }
 
     pub(super) fn run_round(&mut self, round: StepRound) {
-        round.calls.run(WAIT_MAX);
+        let mut packs: Vec<_> = round.rooms.iter().map(|(room, _)| room.pack()).collect();
+        packs.dedup();
+        let wait = match packs[..] {
+            [pack] => self.wait_for(pack),
+            _ if packs.iter().any(|pack| self.steps.is_slow(pack)) => SLOW_WAIT_MAX,
+            _ => WAIT_MAX,
+        };
+        round.calls.run(wait);
         let mut ended = Vec::new();
         for (room, call) in round.rooms {
             match call.filter(|it| !it.has_ended()) {
@@ -68,9 +74,8 @@ impl Worker {
 
     fn leave_until_end(&mut self, room: HostedRoom, call: &PendingCall) {
         let (id, mailbox) = (room.replica.room(), self.mailbox.clone());
-        self.steps.late.entry(call.runner()).or_default().insert(id);
-        self.replaying.insert(id, ReplayInProgress::default());
-        self.mailbox.hold(id);
+        self.steps.note_late(room.pack(), id, call.runner());
+        self.hold(id);
         let returning = Replayed { id, room: Ok(Some(room)), work: RoomWork::default() };
         call.on_end(move || mailbox.return_replayed(returning));
     }
