@@ -14,7 +14,7 @@ use serverv2_node::operator::{
 use super::args::group;
 use super::messages::format_messages;
 use super::operate::{self, Target, print_reply, with_target};
-use super::table::{format_duration, or_dash, table};
+use super::table::{format_duration, or_dash, table, table_of_games};
 use super::{export, league, personal, player};
 
 pub(super) const ID: &str = "ID";
@@ -301,7 +301,7 @@ fn rooms_table(rooms: &[RoomRow]) -> String {
     };
     let headers =
         ["room", "state", "player A", "player B", "coordinator", "inputs", "started", "winner"];
-    table(headers, rooms.iter().map(row).collect())
+    table_of_games((headers, "game"), rooms.iter().map(|it| (row(it), &*it.game)).collect())
 }
 
 fn players(all: &PlayerList) -> String {
@@ -338,10 +338,9 @@ fn queue(all: &QueueList) -> String {
             ticket.why.clone(),
         ]
     });
-    format!(
-        "{heading}\n{}",
-        table(["name", "player", "rule set", "waiting", "node", "reason"], rows.collect())
-    )
+    let rows = rows.zip(all.tickets.iter().map(|it| &*it.game));
+    let headers = ["name", "player", "rule set", "waiting", "node", "reason"];
+    format!("{heading}\n{}", table_of_games((headers, "game"), rows.collect()))
 }
 
 fn battles(all: &BattleList) -> String {
@@ -370,5 +369,5 @@ fn battles_table(battles: &[BattleRow]) -> String {
         ]
     };
     let headers = ["battle", "player A", "player B", "winner", "reason", "duration", "started"];
-    table(headers, battles.iter().map(row).collect())
+    table_of_games((headers, "game"), battles.iter().map(|it| (row(it), &*it.game)).collect())
 }

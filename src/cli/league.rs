@@ -14,7 +14,7 @@ use serverv2_node::rest::backend::{BackendBattle, BackendResult, BattlePage, Res
 use super::args::switch;
 use super::inspect::{ID, LIMIT, join_path, path_with_id};
 use super::operate::{Target, print_reply, with_target};
-use super::table::{or_dash, table};
+use super::table::{or_dash, table_of_games};
 use super::{confirm, player};
 
 const BATTLES: &str = "/api/v1/backend/battles";
@@ -39,6 +39,7 @@ pub(super) fn battle_commands(room: &Arg, limit: &Arg) -> [Command; 6] {
                 "A player's id, unique name or external:ID. Once for each seat, in their order.",
             )
             .required(true),
+            option("game", "ID", "The game, unless it is the default one."),
             option("rule-set", "ID", "The rule set, live or for correspondence.").required(true),
             option("team", "JSON", "A player's team, if the rules have teams. Once for each seat.")
                 .value_parser(|text: &str| serde_json::from_str::<Json>(text))
@@ -57,6 +58,7 @@ pub(super) fn battle_commands(room: &Arg, limit: &Arg) -> [Command; 6] {
             .args([
                 limit.clone(),
                 option("after", "ID", "Continue after this room."),
+                option("game", "ID", "List only this game's battles."),
                 players("List only this player's battles.").action(ArgAction::Set),
             ]),
         Command::new("result")
@@ -146,7 +148,7 @@ pub(super) async fn run(
             for (player, team) in players.iter_mut().zip(teams) {
                 player["team"] = team.clone();
             }
-            let body = json!({
+            let mut body = json!({
                 "players": players,
                 "ruleSetId": text("rule-set"),
                 "isRated": flags.get_flag("unrated").then_some(false),
@@ -154,6 +156,7 @@ pub(super) async fn run(
                 "reference": text("reference"),
                 "idempotencyKey": text("key"),
             });
+            text("game").into_iter().for_each(|game| body["game"] = json!(game));
             call(on, (Method::POST, BATTLES), &body, |it: &Json| {
                 let verb = if it["isNew"] == true { "has started" } else { "had already started" };
                 format!("the battle {verb} in room {}", it["roomId"].as_str().unwrap_or_default())
@@ -165,6 +168,7 @@ pub(super) async fn run(
             query.extend_pairs(flags.get_one::<u64>(LIMIT).map(|it| ("limit", it.to_string())));
             query
                 .extend_pairs(text("after").map(|it| ("after", it)))
+                .extend_pairs(text("game").map(|it| ("game", it)))
                 .extend_pairs(ids.first().map(|it| ("id", it)));
             if verb == "results" {
                 let path = format!("/api/v1/backend/results?{}", query.finish());
@@ -268,8 +272,11 @@ fn rows(battles: &[BackendBattle]) -> String {
             or_dash(reference.as_ref()),
         ]
     };
-    table(
-        ["ROOM", "RULE SET", "PLAYERS", "STATE", "DEADLINE", "REFERENCE"],
-        battles.iter().flat_map(|it| std::iter::once(row(it)).chain(leavers(it))).collect(),
+    let rows = battles
+        .iter()
+        .flat_map(|it| std::iter::once(row(it)).chain(leavers(it)).map(|row| (row, &*it.game)));
+    table_of_games(
+        (["ROOM", "RULE SET", "PLAYERS", "STATE", "DEADLINE", "REFERENCE"], "GAME"),
+        rows.collect(),
     )
 }

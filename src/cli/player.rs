@@ -8,7 +8,7 @@ use serverv2_service::explanation::Explained;
 use super::args::switch;
 use super::inspect::{ID, join_path};
 use super::operate::{Target, with_target};
-use super::table::{format_duration, table};
+use super::table::{format_duration, table, table_of_games};
 
 const OTHER: &str = "OTHER";
 const BY_ID: &str = "BY_ID";
@@ -152,7 +152,8 @@ pub(super) fn format_player(player: &PlayerDetails) -> String {
             ]
         });
         let headers = ["rule set", "rating", "rank", "battles", "wins"];
-        text += &format!("\n\n{}", table(headers, rows.collect()));
+        let rows = rows.zip(player.ratings.iter().map(|it| &*it.game));
+        text += &format!("\n\n{}", table_of_games((headers, "game"), rows.collect()));
     }
     if !player.battles.is_empty() {
         let rows = player.battles.iter().map(|battle| {

@@ -10,13 +10,28 @@ const CELL_MAX: usize = 60;
 
 /// Formats a header and rows as a table, without a trailing newline.
 pub(super) fn table<const N: usize>(headers: [&str; N], rows: Vec<[String; N]>) -> String {
-    let headers = headers.map(str::to_owned);
-    let rows: Vec<[String; N]> =
-        std::iter::once(headers).chain(rows).map(|row| row.map(|cell| fit_cell(&cell))).collect();
+    align(std::iter::once(headers.map(str::to_owned)).chain(rows).map(Vec::from))
+}
+
+/// Like [`table`], for rows that each belong to a game. If the games differ, they get a last column with the header `game`.
+pub(super) fn table_of_games<const N: usize>(
+    (headers, game): ([&str; N], &str),
+    rows: Vec<([String; N], &str)>,
+) -> String {
+    let is_mixed = rows.iter().any(|(_, game)| *game != rows[0].1);
+    let rows = std::iter::once((headers.map(str::to_owned), game)).chain(rows);
+    align(
+        rows.map(|(row, game)| row.into_iter().chain(is_mixed.then(|| game.to_owned())).collect()),
+    )
+}
+
+fn align(rows: impl Iterator<Item = Vec<String>>) -> String {
+    let rows: Vec<Vec<String>> =
+        rows.map(|row| row.iter().map(|cell| fit_cell(cell)).collect()).collect();
     let width = |at: usize| rows.iter().map(|row| row[at].width()).max().unwrap_or(0);
-    let widths: [usize; N] = std::array::from_fn(width);
+    let widths: Vec<usize> = (0..rows[0].len()).map(width).collect();
     let lines = rows.iter().map(|row| {
-        let cells = row.iter().zip(widths).map(|(cell, width)| {
+        let cells = row.iter().zip(&widths).map(|(cell, width)| {
             let padding = width - cell.width();
             format!("{cell}{:padding$}", "")
         });

@@ -56,6 +56,21 @@ impl RouteTester<'_> {
 
     async fn check_rule_sets(&self) {
         let root = "/api/v1/rulesets";
+        self.expect_status(200, GET, "/api/v1/games", bare()).await;
+        for path in [
+            "live-battles",
+            "rulesets",
+            "rulesets/elo-enabled",
+            "rulesets/a",
+            "elo/player/a",
+            "elo/player/a/b",
+            "elo/player/a/b/history",
+            "elo/leaderboard/a",
+            "elo/statistics/a",
+            "elo/predict/a/b/c",
+        ] {
+            self.expect_status(404, GET, &format!("/api/v1/{path}?game=nothing"), bare()).await;
+        }
         self.expect_status(200, GET, root, bare()).await;
         self.expect_status(200, GET, &format!("{root}/elo-enabled"), bare()).await;
         self.expect_status(200, GET, &format!("{root}/competitive_ruleset"), bare()).await;

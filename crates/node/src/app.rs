@@ -1,6 +1,7 @@
 //! The shared state of the routes. Handlers receive only an `Arc<App>`, which `server/start.rs` assembles.
 
 mod actor;
+pub(crate) mod games;
 pub(crate) mod language;
 pub mod rates;
 

@@ -90,6 +90,7 @@ struct Statistics {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct OwnRating {
+    game: String,
     rule_set_id: String,
     rating: u32,
     highest: u32,
@@ -135,6 +136,7 @@ impl OwnRatedGame {
 #[serde(rename_all = "camelCase")]
 struct OwnBattle {
     battle_id: String,
+    game: String,
     started_at: String,
     #[schema(required = true)]
     ended_at: Option<String>,
@@ -224,6 +226,7 @@ async fn data_without_battles(
             )
         })
         .value;
+    let first = app.cluster.read(|machine, _| machine.first_game()).value;
     Ok(PersonalData {
         external_id,
         correspondence,
@@ -247,7 +250,8 @@ async fn data_without_battles(
         ratings: ratings
             .into_iter()
             .map(|rated| OwnRating {
-                rule_set_id: rated.rule_set.to_string(),
+                game: rated.rule_set.game(&first).to_string(),
+                rule_set_id: rated.rule_set.name().to_owned(),
                 rating: rated.rating.value,
                 highest: rated.rating.highest,
                 wins: rated.rating.wins,

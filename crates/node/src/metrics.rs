@@ -1,14 +1,15 @@
 //! Prometheus metrics of a node (docs/protocol §1.3 and 8.6).
 //!
 //! This server's metrics start with `serverv2_`. The Node server's names are exported as well, so that its dashboards
-//! keep working. Values use base units. Every name and label value comes from a fixed list or is a node id, so
-//! cardinality is bounded and no player, session, socket or room id appears. Every series has an `instance_id` label
+//! keep working. Values use base units. Every name and label value comes from a fixed list or is the id of a node or a
+//! game, so cardinality is bounded and no player, session, socket or room id appears. Every series has an `instance_id` label
 //! with the node's name.
 //!
 //! Each component keeps its own counters and does not depend on this module, which collects them on a scrape. The page
 //! is cached for [`PAGE_AGE_MAX`].
 
 mod cluster;
+pub(crate) mod games;
 mod http;
 mod names;
 mod node;

@@ -11,10 +11,12 @@ use axum::extract::State;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
+use serverv2_machine::GameId;
 
 use self::extract::{Acting, Body, Mention, Params};
 use crate::app::App;
 pub(crate) use crate::app::Operator;
+use crate::app::games::find_even_retired;
 use crate::history::HistoryResponse;
 
 mod actions;
@@ -101,6 +103,8 @@ pub(crate) fn action_routes(state: OperatorState) -> Router {
 pub(crate) struct ListQuery {
     /// Room filter, `live` or `ended`. All rooms if absent.
     pub(crate) state: Option<String>,
+    /// Lists only this game's rooms or tickets.
+    pub(crate) game: Option<String>,
     /// Part of a player's name, or their id or external id.
     pub(crate) search: Option<String>,
     /// Rows to skip.
@@ -115,6 +119,17 @@ pub(crate) struct ListQuery {
 impl ListQuery {
     fn limit(&self) -> usize {
         self.limit.unwrap_or(ROWS_MAX).clamp(1, ROWS_MAX)
+    }
+
+    /// Returns the game to which the list is limited.
+    fn game(&self, app: &App) -> Result<Option<GameId>, OperatorError> {
+        let Some(name) = self.game.as_deref().filter(|name| !name.is_empty()) else {
+            return Ok(None);
+        };
+        match app.cluster.read(|machine, _| find_even_retired(machine, Some(name))).value {
+            Ok(game) => Ok(Some(game.id)),
+            Err(unknown) => Err(OperatorError::not_found("GAME_UNKNOWN", unknown.to_string())),
+        }
     }
 }
 

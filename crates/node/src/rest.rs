@@ -33,6 +33,7 @@ mod external_login;
 mod first_use;
 #[cfg(test)]
 mod fuzz;
+pub(crate) mod games;
 mod guard;
 mod health;
 pub mod idempotency;
@@ -64,6 +65,7 @@ pub(crate) use first_use::with_first_use;
 pub(crate) use sessions::admin_label;
 pub use starting::starting_router;
 pub(crate) use starting::with_exclusion;
+pub(crate) use studio::has_secret;
 
 /// Builds the router with all routes.
 pub fn router(app: Arc<App>, pages: Router<Arc<App>>, has_workbench: bool) -> Router {
@@ -107,6 +109,7 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .routes(routes!(email::recover))
         .routes(routes!(email::lookup::check_binding))
         .routes(routes!(email::unbind))
+        .routes(routes!(games::list))
         .merge(rulesets::routes())
         .merge(announce::routes())
         .merge(ratings::routes())

@@ -38,8 +38,8 @@ use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::Recordings;
 use serverv2_machine::limits::PENDING_REPORTS_MAX;
 use serverv2_machine::{
-    AppliedEntry, Epoch, MissingReason, NodeId, PlayerId, ReportId, ReportMessages, ReportsView,
-    ResultRecord, ResultsView, RoomId, WallTime,
+    AppliedEntry, Epoch, GameId, MissingReason, NodeId, PlayerId, ReportId, ReportMessages,
+    ReportsView, ResultRecord, ResultsView, RoomId, WallTime,
 };
 use serverv2_raft::{Cluster, log_limited};
 
@@ -177,6 +177,12 @@ impl LocalReports {
         Some(record)
     }
 
+    /// Returns the game of a report's battle.
+    pub fn game_of(&self, report: &Report) -> GameId {
+        let first = || self.cluster.read(|machine, _| machine.first_game()).value;
+        report.game.clone().unwrap_or_else(first)
+    }
+
     /// Returns a report without messages for a battle that started after this time, if a restore has kept only its result.
     pub fn lost_report(&self, id: &str, since: WallTime) -> Option<Report> {
         let record = self.cluster.read(|_, records| {
@@ -203,7 +209,7 @@ impl LocalReports {
             // The battle may already have ended and its report been written. A correspondence battle gets it then.
             let is_live = machine
                 .room(room)
-                .is_some_and(|room| room.is_live() && !room.setup.clocks.is_correspondence());
+                .is_some_and(|room| room.is_live() && !room.setup.reports_at_end());
             let report = || ReportsView::new(records).find(ReportId::for_room(room));
             is_live && machine.reports_enabled() && report().is_none()
         });

@@ -106,7 +106,9 @@ fn uses(machine: &Machine, records: &dyn Records) -> BTreeMap<String, EngineUse>
     for pack in machine.packs_in_use(records) {
         update(&pack.engine, &|it| it.is_needed = true);
     }
-    machine.active_pack().iter().for_each(|pack| update(&pack.engine, &|it| it.is_active = true));
+    for game in machine.games().filter(|game| !game.is_retired) {
+        update(&game.pack.engine, &|it| it.is_active = true);
+    }
     machine.rooms().for_each(|room| update(&room.setup.pack.engine, &|it| it.rooms += 1));
     for stored in PacksView::new(records).list().iter().filter(|it| it.has_correspondence) {
         update(&stored.pack.engine, &|it| it.correspondence_packs += 1);

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::recording::Reader;
 use serverv2_battle::results::WireResult;
-use serverv2_machine::{PlayerId, ResultsView};
+use serverv2_machine::{PlayerId, ResultRecord, ResultsView};
 use serverv2_stores::accounts::StoreError;
 use serverv2_stores::reports::{Listing, Report};
 use utoipa::ToSchema;
@@ -24,6 +24,7 @@ const BATTLES_PAGE: usize = 20;
 #[serde(rename_all = "camelCase")]
 pub(super) struct OwnResult {
     room_id: String,
+    game: String,
     #[serde(flatten)]
     result: WireResult,
 }
@@ -33,7 +34,15 @@ pub(super) fn results(app: &App, player: PlayerId) -> Vec<OwnResult> {
     let own = app.cluster.read(|_, it| ResultsView::new(it).of_player(player).collect::<Vec<_>>());
     let read = |at| app.cluster.read(|_, records| ResultsView::new(records).at(at)).value;
     let records = own.value.into_iter().filter_map(read);
-    records.map(|it| OwnResult { room_id: it.room.to_string(), result: (&it).into() }).collect()
+    let game = |it: &ResultRecord| {
+        app.cluster.read(|machine, _| machine.game_id(it.rule_set.as_ref())).value.to_string()
+    };
+    let result = |it: ResultRecord| OwnResult {
+        room_id: it.room.to_string(),
+        game: game(&it),
+        result: (&it).into(),
+    };
+    records.map(result).collect()
 }
 
 /// The state of an export, which reads a player's battles as it streams them.
@@ -90,20 +99,22 @@ impl BattleExport {
             self.sent.insert(report.id.clone());
             let reader = self.player.parse().map_or(Reader::Anybody, Reader::Player);
             let (report, body) = self.app.reports.store.read(report, reader, None).await?;
-            let battle = own_battle(report, body.map(|body| body.messages));
+            let battle = own_battle(&self.app, report, body.map(|body| body.messages));
             let text = serde_json::to_string(&battle).map_err(|_| StoreError::Failed)?;
             return Ok(Some(Bytes::from(format!("{comma}{text}"))));
         }
     }
 }
 
-fn own_battle(report: Report, messages: Option<Box<RawValue>>) -> OwnBattle {
+fn own_battle(app: &App, report: Report, messages: Option<Box<RawValue>>) -> OwnBattle {
+    let game = app.reports.game_of(&report).to_string();
     let Report { id, sides, started, end, result, reason, .. } = report;
     let [a, b] = sides;
     // The stored result of a running battle is the one that it gets if it never ends.
     let has_ended = end.is_some();
     OwnBattle {
         battle_id: id,
+        game,
         started_at: iso_timestamp(started),
         ended_at: end.map(|end| iso_timestamp(end.at)),
         player_ids: [a.player, b.player],

@@ -3,12 +3,11 @@
 use serverv2_battle::engine::TeamFormat;
 use serverv2_battle::engines::Engines;
 use serverv2_machine::PackRef;
-use serverv2_raft::Cluster;
 
 /// The name and the address under which Arcadia Eternity's own server sends emails by default.
 const ARCADIA: (&str, &str) = ("阿卡迪亚永恒", "noreply@yuuinih.com");
 
-/// The active game.
+/// The game for which an email is sent.
 pub(crate) struct Game {
     /// The id of its pack.
     pub(super) id: String,
@@ -17,9 +16,8 @@ pub(crate) struct Game {
 }
 
 impl Game {
-    /// Looks up the active game, and loads it if necessary.
-    pub(crate) async fn active(cluster: &Cluster, engines: &Engines) -> Self {
-        let pack = cluster.read(|machine, _| machine.active_pack().cloned()).value;
+    /// Describes the game that has this pack, and loads it if necessary.
+    pub(crate) async fn load(engines: &Engines, pack: Option<PackRef>) -> Self {
         let engines = engines.clone();
         let found = tokio::task::spawn_blocking(move || Self::of(&engines, &pack?)).await;
         // Players must be able to log in while the rules are broken.

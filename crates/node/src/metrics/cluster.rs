@@ -8,6 +8,7 @@ use serverv2_machine::{
     Records, ReportsView, ResultsView, StoredPack, WaitReason, WebhooksView, limits,
 };
 
+use super::games::{self, GameActivity};
 use super::names;
 use super::page::MetricsPage;
 
@@ -22,7 +23,7 @@ type Capacity = (&'static str, u64, u64);
 #[derive(Debug)]
 pub(super) struct StateSample {
     capacities: Vec<Capacity>,
-    has_pack: bool,
+    games: Vec<GameActivity>,
     stalled_ms: u64,
     reports_pending: u64,
     results_pending: u64,
@@ -48,7 +49,7 @@ impl StateSample {
             },
             webhooks: (oldest.unwrap_or(0), webhooks.dropped()),
             capacities: capacities(machine, records, members),
-            has_pack: machine.playable_pack(records).is_some(),
+            games: GameActivity::all(machine, records),
             stalled_ms: stalled_since(machine, records).map_or(0, |at| now_ms.saturating_sub(at)),
             reports_pending: ReportsView::new(records).pending_count().0,
         }
@@ -59,7 +60,9 @@ impl StateSample {
         let all = || self.capacities.iter().copied();
         page.gauges(names::CAPACITY_USED, "resource", all().map(|(name, used, _)| (name, used)))?;
         page.gauges(names::CAPACITY_MAX, "resource", all().map(|(name, _, max)| (name, max)))?;
-        page.gauge(names::HAS_PACK, u64::from(self.has_pack))?;
+        let has_pack = self.games.iter().any(|it| it.game.is_default && it.is_playable);
+        page.gauge(names::HAS_PACK, u64::from(has_pack))?;
+        games::write(&self.games, page)?;
         page.gauge(names::QUEUE_STALLED, self.stalled_ms as f64 / 1_000.0)?;
         page.gauge(names::WEBHOOK_DELAY, self.webhooks.0 as f64 / 1_000.0)?;
         page.counter(names::WEBHOOKS_DROPPED, self.webhooks.1)?;
@@ -111,17 +114,19 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
     ]
 }
 
-/// Counts the stored packs that are active or that a room uses. A new pack evicts one of the others.
+/// Counts the older versions that a room uses. A new pack evicts one of the others.
 fn packs_in_use(machine: &Machine, stored: &[StoredPack]) -> usize {
     let mut unused: BTreeSet<_> = stored.iter().map(|it| &it.pack).collect();
-    unused.retain(|pack| machine.active_pack() != Some(*pack));
+    let of_games = machine.packs_of_games();
+    unused.retain(|pack| !of_games.contains(*pack));
+    let older = unused.len();
     for room in machine.rooms() {
         if unused.is_empty() {
             break;
         }
         unused.remove(&room.setup.pack);
     }
-    stored.len() - unused.len()
+    older - unused.len()
 }
 
 /// Returns the join time of the oldest stalled ticket, in milliseconds since the Unix epoch. A ticket is stalled if it

@@ -80,11 +80,23 @@ pub(super) const QUEUE_STALLED: MetricName = (
     "Longest wait of a queued player who waits for the server and not for an opponent; 0 if there is none",
 );
 pub(super) const HAS_PACK: MetricName =
-    ("serverv2_cluster_has_pack", "1 if a pack is available for new battles");
+    ("serverv2_cluster_has_pack", "1 if the default game has a pack for new battles");
 pub(super) const CAPACITY_USED: MetricName =
     ("serverv2_cluster_capacity_used", "Amount in use of a resource with a cluster-wide limit");
 pub(super) const CAPACITY_MAX: MetricName =
     ("serverv2_cluster_capacity_max", "Cluster-wide limit of a resource");
+
+// Each game. A retired one has series for as long as it has battles in memory.
+pub(super) const GAME_PLAYABLE: MetricName =
+    ("serverv2_game_has_pack", "1 if this game has a pack for new battles");
+pub(super) const GAME_ROOMS: MetricName =
+    ("serverv2_game_rooms", "This game's waiting and active rooms in the cluster");
+pub(super) const GAME_QUEUE: MetricName =
+    ("serverv2_game_queue_size", "This game's tickets in the cluster's queue");
+pub(super) const GAME_RULES_CPU: MetricName =
+    ("serverv2_game_rules_cpu_seconds", "CPU time used by calls to this game's rules on this node");
+pub(super) const GAME_FAILED: MetricName =
+    ("serverv2_game_failed_battles", "This game's battles whose rules have failed on this node");
 
 // This node.
 pub(super) const CONNECTIONS: MetricName = ("serverv2_connections", "Open client connections");

@@ -82,10 +82,10 @@ impl<'a> MetricsPage<'a> {
     }
 
     /// Writes a counter for each combination of labels.
-    pub(super) fn counters_by<const N: usize>(
+    pub(super) fn counters_by<'v, const N: usize, V: EncodeCounterValue>(
         &mut self,
         name: MetricName,
-        values: impl IntoIterator<Item = ([(&'static str, &'static str); N], u64)>,
+        values: impl IntoIterator<Item = ([(&'static str, &'v str); N], V)>,
     ) -> fmt::Result {
         let mut metric = self.describe(name, MetricType::Counter)?;
         for (labels, value) in values {

@@ -32,6 +32,9 @@ pub struct BattleRow {
     /// The battle's id.
     pub battle_id: String,
     pub(crate) room_id: Option<String>,
+    /// The game's id.
+    #[serde(default)]
+    pub game: String,
     /// In the order of their seats.
     pub players: Vec<BattlePlayer>,
     /// The players' places, unless `winner` says everything about two players.
@@ -165,6 +168,7 @@ fn row(app: &App, mut report: Report) -> BattleRow {
         |seat: &ReportSeat| Some(Place::new(seat.side.player.parse().ok()?, seat.standing?));
     BattleRow {
         battle_id: report.id.clone(),
+        game: app.reports.game_of(&report).to_string(),
         room_id: room(app, &report).map(|it| it.to_string()),
         players: report.players().into_iter().map(player).collect(),
         places: report.seats.iter().filter_map(place).collect(),

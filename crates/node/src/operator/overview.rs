@@ -9,11 +9,12 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::health::condition::NodeReport;
-use serverv2_machine::{ErasuresView, NodeId};
+use serverv2_machine::{ErasuresView, Game, NodeId};
 use serverv2_raft::{DiskSpace, MemberView, MembersView};
 
 use super::warnings::{NodeWarning, node_warnings};
 use crate::app::App;
+use crate::metrics::games::GameActivity;
 
 /// Summary of the cluster's nodes, players, rooms, queue and services.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -32,12 +33,33 @@ pub(crate) struct Overview {
     pub(crate) waits_for: Vec<String>,
     pub(crate) nodes: Vec<NodeRow>,
     pub(crate) warnings: Vec<NodeWarning>,
+    pub(crate) games: Vec<GameRow>,
     pub(crate) players: PlayerCounts,
     pub(crate) rooms: RoomCounts,
     pub(crate) queue: QueueCounts,
     pub(crate) services: Vec<ServiceStatus>,
     /// Changes when an erasure begins or ends. A page must then drop what it has kept of earlier responses.
     pub(crate) erasures: [u64; 2],
+}
+
+/// A game that is offered, or still has battles.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct GameRow {
+    id: String,
+    pack: String,
+    is_default: bool,
+    is_retired: bool,
+    /// Number of running battles in memory.
+    rooms: u64,
+    tickets: u64,
+}
+
+impl From<GameActivity> for GameRow {
+    fn from(GameActivity { game, rooms, tickets, .. }: GameActivity) -> Self {
+        let Game { id, pack, is_default, is_retired, .. } = game;
+        Self { id: id.to_string(), pack: pack.to_string(), is_default, is_retired, rooms, tickets }
+    }
 }
 
 /// A cluster member.
@@ -150,6 +172,7 @@ pub(super) async fn build(State(app): State<Arc<App>>) -> Json<Overview> {
         waits_for: app.readiness.waits_for_cluster(),
         nodes,
         warnings: node_warnings(&app),
+        games: app.cluster.read(GameActivity::all).value.into_iter().map(Into::into).collect(),
         players: PlayerCounts {
             connected: stats.players.connected,
             disconnected: stats.players.disconnected,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::sockets::correspondence::{Correspondence, CorrespondenceBattle};
-use serverv2_machine::{BanTarget, BansView, BlocksView, PlayerId, Seat, WallTime};
+use serverv2_machine::{BanTarget, BansView, BlocksView, GameId, PlayerId, Seat, WallTime};
 use serverv2_service::bans::BanRow;
 use serverv2_stores::reports::{FoundPlayer, Listing, Page, PlayerReport, RankedRating};
 
@@ -97,6 +97,8 @@ pub struct SessionRow {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TicketRow {
+    #[serde(default)]
+    pub game: String,
     pub waited_ms: u64,
 }
 
@@ -113,6 +115,8 @@ pub struct PlayerBattleStats {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RatingRow {
+    #[serde(default)]
+    pub game: String,
     pub rule_set_id: String,
     pub rating: u32,
     /// Rank among all rated players.
@@ -134,6 +138,8 @@ pub struct NamedPlayer {
 #[serde(rename_all = "camelCase")]
 pub struct PlayerBattleRow {
     pub battle_id: String,
+    #[serde(default)]
+    pub game: String,
     /// The `opponents`, separated by commas.
     pub opponent_name: String,
     /// Names of the players on the other sides.
@@ -221,8 +227,10 @@ pub(super) async fn details(
             });
             let room = machine.live_rooms_of(id).next().map(|room| room.id.as_str().to_owned());
             let ticket = machine.tickets_of(id).next();
-            let ticket =
-                ticket.map(|ticket| TicketRow { waited_ms: now.0.saturating_sub(ticket.wall.0) });
+            let ticket = ticket.map(|ticket| TicketRow {
+                game: super::queue::game_of(machine, &ticket).to_string(),
+                waited_ms: now.0.saturating_sub(ticket.wall.0),
+            });
             let ban = BansView::new(records).get(BanTarget::Player(id), now);
             (sessions.collect(), room, ticket, BlocksView::new(records).list(id), ban)
         })
@@ -238,6 +246,7 @@ pub(super) async fn details(
             (serverv2_machine::external_id(records, id).as_deref().map(str::to_owned), list.battles)
         })
         .value;
+    let first = app.cluster.read(|machine, _| machine.first_game()).value;
     Ok(Json(PlayerDetails {
         external_id,
         correspondence,
@@ -254,7 +263,7 @@ pub(super) async fn details(
             losses: stats.losses,
             draws: stats.draws,
         }),
-        ratings: ratings.into_iter().map(rating).collect(),
+        ratings: ratings.into_iter().map(|rated| rating(&first, rated)).collect(),
         blocked: blocked
             .into_iter()
             .map(|other| NamedPlayer {
@@ -267,9 +276,10 @@ pub(super) async fn details(
     }))
 }
 
-fn rating(RankedRating { rule_set, rating, rank, .. }: RankedRating) -> RatingRow {
+fn rating(first: &GameId, RankedRating { rule_set, rating, rank, .. }: RankedRating) -> RatingRow {
     RatingRow {
-        rule_set_id: rule_set.to_string(),
+        game: rule_set.game(first).to_string(),
+        rule_set_id: rule_set.name().to_owned(),
         rating: rating.value,
         rank,
         battles: rating.games(),
@@ -296,6 +306,7 @@ fn battle_row(app: &App, own: &PlayerReport) -> PlayerBattleRow {
     }
     PlayerBattleRow {
         battle_id: report.id.clone(),
+        game: app.reports.game_of(report).to_string(),
         opponent_name: if opponents.is_empty() { "-".to_owned() } else { opponents.join(", ") },
         opponents,
         partners,

@@ -8,11 +8,11 @@ use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use serverv2_base::language::Language;
 use serverv2_base::system::random;
-use serverv2_machine::{PlayerId, SessionKey, WallTime};
+use serverv2_machine::{GameId, Machine, PlayerId, SessionKey, TicketView, WallTime};
 use serverv2_service::explanation::{ExplainContext, Explained, Waiting, explain_player};
 
 use super::players::account;
-use super::{JsonResult, ROWS_MAX};
+use super::{JsonResult, ListQuery, Params, ROWS_MAX};
 use crate::app::{App, language};
 
 /// The oldest tickets.
@@ -31,6 +31,9 @@ pub struct QueueTicketRow {
     pub player_id: String,
     pub player_name: String,
     pub(crate) session_id: String,
+    /// The game's id.
+    #[serde(default)]
+    pub game: String,
     /// Rule set of the ticket's queue.
     pub rule_set_id: Option<String>,
     /// The player's rating in that rule set.
@@ -45,12 +48,20 @@ pub struct QueueTicketRow {
 }
 
 /// Lists the queue, oldest ticket first.
-pub(super) async fn list(State(app): State<Arc<App>>) -> Json<QueueList> {
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    Params(params): Params<ListQuery>,
+) -> JsonResult<QueueList> {
+    let game = params.game(&app)?;
     let (total, oldest) = app
         .cluster
         .read(|machine, _| {
-            let oldest = machine.queue().take(ROWS_MAX).map(|ticket| ticket.session.clone());
-            (machine.queue().count(), oldest.collect::<Vec<_>>())
+            let is_wanted = |it: &TicketView<'_>| {
+                game.as_ref().is_none_or(|game| *game == game_of(machine, it))
+            };
+            let tickets = || machine.queue().filter(is_wanted);
+            let oldest = tickets().take(ROWS_MAX).map(|ticket| ticket.session.clone());
+            (tickets().count(), oldest.collect::<Vec<_>>())
         })
         .value;
     // Read each ticket separately, because finding the reason can be slow and a read blocks the applying of entries.
@@ -60,7 +71,11 @@ pub(super) async fn list(State(app): State<Arc<App>>) -> Json<QueueList> {
     for (player, ticket) in &mut rows {
         ticket.player_name = names.get(player).map(|name| name.to_string()).unwrap_or_default();
     }
-    Json(QueueList { total, tickets: rows.into_iter().map(|(_, ticket)| ticket).collect() })
+    Ok(Json(QueueList { total, tickets: rows.into_iter().map(|(_, ticket)| ticket).collect() }))
+}
+
+pub(super) fn game_of(machine: &Machine, ticket: &TicketView<'_>) -> GameId {
+    machine.game_id(ticket.queue.map(|(queue, _)| &queue.rule_set))
 }
 
 /// Returns `None` if the ticket has since been matched.
@@ -76,6 +91,7 @@ fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
             player_id: session.player.to_string(),
             player_name: String::new(),
             session_id,
+            game: game_of(machine, &ticket).to_string(),
             rule_set_id: Some(rule_set_id),
             rating,
             node: machine.session(session).map(|open| open.node.0),

@@ -34,6 +34,9 @@ pub struct RoomList {
 pub struct RoomRow {
     /// The room's id.
     pub room_id: String,
+    /// The game's id.
+    #[serde(default)]
+    pub game: String,
     /// `waiting` until all players are ready, then `active`, then `ended`.
     pub state: String,
     /// The room's coordinator.
@@ -106,9 +109,12 @@ pub(super) async fn list(
             return Err(super::invalid(text));
         }
     };
+    let game = params.game(&app)?;
     let rooms = app.cluster.read(|machine, records| {
         let matching =
             machine.rooms().filter(|room| live.is_none_or(|live| room.is_live() == live));
+        let matching = matching
+            .filter(|room| game.as_ref().is_none_or(|it| *it == machine.room_game(room.id)));
         let mut found: Vec<_> = matching.map(|room| (Reverse(room.setup.wall), room.id)).collect();
         found.sort_unstable();
         let rooms = found.iter().take(params.limit()).filter_map(|(_, id)| machine.room(*id));
@@ -155,6 +161,7 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
     });
     RoomRow {
         room_id: room.id.as_str().to_owned(),
+        game: machine.room_game(room.id).to_string(),
         state: state.to_owned(),
         coordinator: room.coordinator.0,
         pack: room.setup.pack.to_string(),

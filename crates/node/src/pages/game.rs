@@ -1,7 +1,6 @@
-//! `/play/api/game`: what the play page needs to know about the active game, or about the game of one battle.
+//! `/play/api/game`: what the play page needs to know about a game, or about the game of one battle.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
@@ -9,24 +8,21 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use serverv2_battle::Pack;
 use serverv2_battle::arcadia::team::SKILLS_MAX;
 use serverv2_battle::engine::TeamFormat;
 use serverv2_battle::rulesets::RuleSet;
-use serverv2_battle::{BattleEngine, Pack};
-use serverv2_machine::{PackRef, ReportId, RoomId, RoomView};
-use tokio::sync::Semaphore;
+use serverv2_machine::{ReportId, RoomView};
 
 use super::transfer;
 use crate::app::App;
+use crate::app::games::{self, GameRow};
+use crate::rest::games::AskedGame;
 
 /// Maximum number of running battles in the response.
 const BATTLES_MAX: usize = 20;
 /// Maximum number of a data pack's species in the response.
 const SPECIES_MAX: usize = 64;
-
-/// Anyone can call these routes, so they load one pack at a time.
-static LOADING: Semaphore = Semaphore::const_new(1);
-const LOADING_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Deserialize)]
 pub(super) struct GameQuery {
@@ -34,35 +30,39 @@ pub(super) struct GameQuery {
     battle: Option<String>,
 }
 
-/// Responds with 404 for an unknown battle, and with 503 while the game is not loaded.
+/// Responds with 404 for an unknown game or battle, and with 503 while the game cannot be loaded.
 pub(super) async fn describe(
     State(app): State<Arc<App>>,
     Query(query): Query<GameQuery>,
+    asked: Result<AskedGame, Response>,
 ) -> Result<Response, StatusCode> {
-    let battle = query.battle.as_deref().map(str::parse::<RoomId>).transpose();
-    let battle = battle.map_err(|_| StatusCode::NOT_FOUND)?;
-    let found = app.cluster.read(|machine, records| match battle {
-        Some(id) => {
-            let room = machine.room(id).ok_or(StatusCode::NOT_FOUND)?;
-            Ok::<_, StatusCode>((room.setup.pack.clone(), vec![battle_row(&room)]))
+    let (id, pack, battles) = match (query.battle, asked) {
+        (Some(battle), _) => {
+            let found = app.cluster.read(|machine, _| {
+                let room = machine.room(battle.parse().ok()?)?;
+                Some((machine.room_game(room.id), room.setup.pack.clone(), vec![battle_row(&room)]))
+            });
+            found.value.ok_or(StatusCode::NOT_FOUND)?
         }
-        None => {
-            let pack = machine.active_pack().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+        (None, Ok(AskedGame(game))) => {
             let most = if app.settings.public_battles { BATTLES_MAX } else { 0 };
-            let rooms = machine.listed_rooms(records).take(most);
-            Ok((pack.clone(), rooms.map(|room| battle_row(&room)).collect()))
+            let battles = app.cluster.read(|machine, records| {
+                let rooms = games::listed_rooms(machine, records, &game).take(most);
+                rooms.map(|room| battle_row(&room)).collect()
+            });
+            (game.id, game.pack, battles.value)
         }
-    });
-    let (pack, battles) = found.value?;
-    let engine = load(&app, &pack).await.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+        (None, Err(refusal)) => return Ok(refusal),
+    };
+    let engine = games::load(&app, &pack).await.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let mut game = match engine.team_format() {
         TeamFormat::Builtin(data) => {
-            json!({"id": data.id, "wire": "battle", "teams": [], "species": species(data)})
+            json!({"name": data.id, "wire": "battle", "teams": [], "species": species(data)})
         }
         TeamFormat::Scripted { .. } => {
             let rules = app.engines.scripted(&pack).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
             let (bundle, info) = (rules.bundle(), rules.info());
-            let mut game = json!({"id": bundle.id, "wire": info.wire, "teams": info.teams});
+            let mut game = json!({"name": bundle.id, "wire": info.wire, "teams": info.teams});
             game["hasAssets"] = bundle.has_assets().into();
             game["hasLook"] = bundle.look.is_some().into();
             game
@@ -70,6 +70,8 @@ pub(super) async fn describe(
     };
     let default = engine.rule_sets().get_or_default(None).id();
     let rule_sets = engine.rule_sets().iter().map(|rule_set| rule_set_row(rule_set, default));
+    game["id"] = id.as_str().into();
+    game["games"] = json!(app.cluster.read(|machine, _| GameRow::all(machine)).value);
     game["ruleSets"] = Value::Array(rule_sets.collect());
     game["hasBots"] = engine.has_bots().into();
     game["hasGuests"] = (app.settings.auth.guests != serverv2_config::GuestAuth::Off).into();
@@ -80,20 +82,6 @@ pub(super) async fn describe(
     Ok((headers, transfer::etag(&transfer::hash([&body])), body).into_response())
 }
 
-/// Returns a pack's engine, or `None` if it cannot be loaded now.
-pub(super) async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
-    if app.engines.is_loaded(pack) {
-        return app.engines.get(pack);
-    }
-    let permit = tokio::time::timeout(LOADING_TIMEOUT, LOADING.acquire()).await.ok()?.ok()?;
-    let (engines, pack) = (app.engines.clone(), pack.clone());
-    let loading = tokio::task::spawn_blocking(move || {
-        let _permit = permit;
-        engines.get(&pack)
-    });
-    loading.await.ok().flatten()
-}
-
 fn battle_row(room: &RoomView<'_>) -> Value {
     let seats = room.setup.players.iter();
     let players: Vec<Value> = seats
@@ -102,7 +90,7 @@ fn battle_row(room: &RoomView<'_>) -> Value {
     json!({
         "id": room.id.to_string(),
         "players": players,
-        "ruleSetId": room.mode.map(|mode| &mode.rule_set),
+        "ruleSetId": room.mode.map(|mode| mode.rule_set.name()),
         "reportId": ReportId::for_room(room.id).to_string(),
         "isRated": room.mode.is_some_and(|mode| mode.rating.is_some()),
     })

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use serverv2_gateway::net::client;
 use serverv2_gateway::sockets::correspondence::InvitedPlayer;
 use serverv2_machine::{
-    Audience, BattleSetup, CorrespondenceView, Invitation, Machine, PrivateRoomStage, Records,
-    ReportId, RoomId, RuleSetId, SessionKey, SharedLink, Terms, TicketView,
+    Audience, BattleSetup, CorrespondenceView, GameId, Invitation, Machine, PrivateRoomStage,
+    Records, ReportId, RoomId, RuleSetId, SessionKey, SharedLink, Terms, TicketView,
 };
 use serverv2_service::correspondence::parse_invitation;
 
@@ -24,18 +24,18 @@ use crate::rest::backend;
 pub(super) struct LinkQuery {
     room: Option<String>,
     invitation: Option<String>,
-    game: Option<String>,
+    battle: Option<String>,
 }
 
 /// Responds with `isGone` if the cluster knows nothing of the link, and with 503 or 429 if this node cannot tell now.
 pub(super) async fn describe(
     State(app): State<Arc<App>>,
-    Query(LinkQuery { room, invitation, game }): Query<LinkQuery>,
+    Query(LinkQuery { room, invitation, battle: id }): Query<LinkQuery>,
     request: Parts,
 ) -> Result<Json<Value>, StatusCode> {
     // The link may just have been made on another node.
     app.cluster.read_linearizable(|_, _| ()).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
-    let link = match (room, invitation, game.and_then(|id| id.trim().parse().ok())) {
+    let link = match (room, invitation, id.and_then(|id| id.trim().parse().ok())) {
         (Some(code), ..) => of_room(&app, &code, &request).await,
         (_, Some(code), _) => of_invitation(&app, &code).await,
         (.., Some(id)) => battle(&app, id).await.map(|battle| json!({"battle": battle})),
@@ -61,17 +61,23 @@ async fn of_room(app: &App, code: &str, request: &Parts) -> Result<Value, Status
         PrivateRoomStage::Fights(id) => Some(id),
         _ => room.last_result.as_ref().map(|it| it.room),
     };
-    let mut link =
-        offer(&json!(host), &room.config.rule_set, room.players.len(), &room.config.terms);
+    let (rule_set, terms) = (&room.config.rule_set, &room.config.terms);
+    let game = app.cluster.read(|machine, _| machine.game_id(Some(rule_set))).value;
+    let mut link = offer(&json!(host), (&game, rule_set), room.players.len(), terms);
     if let Some(id) = last {
         link["battle"] = battle(app, id).await.unwrap_or_default();
     }
     Ok(link)
 }
 
-fn offer(host: &Value, rule_set: &RuleSetId, seated: usize, terms: &Terms) -> Value {
+fn offer(
+    host: &Value,
+    (game, rule_set): (&GameId, &RuleSetId),
+    seated: usize,
+    terms: &Terms,
+) -> Value {
     let options = terms.options.as_deref().and_then(|it| serde_json::from_str::<Value>(it).ok());
-    json!({"host": host, "ruleSetId": rule_set, "seated": seated, "seats": terms.seats.max(), "options": options})
+    json!({"host": host, "game": game, "ruleSetId": rule_set.name(), "seated": seated, "seats": terms.seats.max(), "options": options})
 }
 
 async fn of_invitation(app: &App, code: &str) -> Result<Value, StatusCode> {
@@ -81,7 +87,9 @@ async fn of_invitation(app: &App, code: &str) -> Result<Value, StatusCode> {
             let host =
                 json!({"id": inviter.player, "name": &*machine.display_name(records, &inviter)});
             let Invitation { terms, guests, .. } = ticket.invitation;
-            let mut link = offer(&host, &ticket.queue?.0.rule_set, guests.len() + 1, terms);
+            let rule_set = &ticket.queue?.0.rule_set;
+            let game = machine.game_id(Some(rule_set));
+            let mut link = offer(&host, (&game, rule_set), guests.len() + 1, terms);
             link["accepted"] = json!(InvitedPlayer::all(machine, records, guests));
             Some(link)
         });
@@ -127,6 +135,7 @@ async fn battle(app: &App, id: RoomId) -> Result<Value, StatusCode> {
     Ok(json!({
         "id": id,
         "reportId": ReportId::for_room(id).to_string(),
+        "game": battle.game,
         "ruleSetId": battle.rule_set_id,
         "players": players,
         "canWatch": result.is_none() && app.settings.public_battles && audience.is_some_and(Audience::admits_strangers),

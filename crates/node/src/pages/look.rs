@@ -8,11 +8,11 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::response::{IntoResponse as _, Response};
 use serverv2_machine::PackRef;
 
-use super::{game, transfer};
-use crate::app::App;
+use super::transfer;
+use crate::app::{App, games};
 
 pub(super) async fn serve(app: &App, pack: &PackRef) -> Result<Response, StatusCode> {
-    game::load(app, pack).await.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    games::load(app, pack).await.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let code = app.engines.bundle(pack).and_then(|it| it.look.clone());
     let code = Bytes::from_owner(Arc::<[u8]>::from(code.ok_or(StatusCode::NOT_FOUND)?));
     let headers = [

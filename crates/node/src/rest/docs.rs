@@ -35,7 +35,7 @@ const TAGS: [(&str, &str); 10] = [
     ("Tokens", "Access tokens of registered players: refresh, verify and revoke them."),
     ("E-mail", "Register with an email address and recover an account by email."),
     ("Sessions", "A player's connected clients."),
-    ("Rule sets", "The conditions under which players are matched."),
+    ("Rule sets", "The games, and the conditions under which their players are matched."),
     ("Matchmaking", "Queue status and block lists."),
     ("Ratings", "Player ratings and leaderboards for each rule set. No token is required."),
     ("Battle reports", "Past battles, players and statistics. No token is required."),

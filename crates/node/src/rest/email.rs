@@ -62,6 +62,7 @@ struct MessageResponse {
 /// 60 seconds.
 #[utoipa::path(
     post, path = "/api/v1/email/send-verification-code", tag = "E-mail",
+    params(super::games::GameParam),
     request_body(content((SendCodeForm = "application/json"), (SendCodeForm = "application/x-www-form-urlencoded"))),
     responses(
         (status = 200, description = "The email was sent.", body = MessageResponse),
@@ -72,7 +73,8 @@ struct MessageResponse {
         ),
         (
             status = 404, body = EmailRefusal,
-            description = "With `recover`: no player has this email address. `PLAYER_NOT_FOUND`: no account has this ID."
+            description = "With `recover`: no player has this email address. `PLAYER_NOT_FOUND`: no account has this ID. \
+             `GAME_UNKNOWN`: there is no such game."
         ),
         (
             status = 429, body = EmailTooOften,
@@ -106,6 +108,11 @@ pub(super) async fn send_code(
         let status = StatusCode::SERVICE_UNAVAILABLE;
         return Err(ApiError::new(status, NOT_CONFIGURED, "EMAIL_NOT_CONFIGURED").into());
     }
+    let asked = super::games::name_in(&parts.uri);
+    let pack = match app.cluster.read(|machine, _| machine.game(asked.as_deref())).value {
+        Err(unknown) if asked.is_some() => return Err(ApiError::from(unknown).into()),
+        game => game.ok().map(|it| it.pack),
+    };
     if let Some(player) = &player {
         app.service.check_own_account(player.id)?;
         rate::count_player(&app, PlayerLimit::Codes, player.id)?;
@@ -122,7 +129,7 @@ pub(super) async fn send_code(
         _ => error.into(),
     })?;
     let name = player.as_ref().map(|player| &*player.name);
-    let (language, game) = (language::current(), Game::active(&app.cluster, &app.engines).await);
+    let (language, game) = (language::current(), Game::load(&app.engines, pack).await);
     if let Err(error) = app.mailer.send_code(&game, &email, &code, purpose, name, language).await {
         log_limited!(warn, error; %error, %purpose, "failed to email a verification code");
         return Err(EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT));

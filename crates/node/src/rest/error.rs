@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::limits::BLOCKS_MAX;
-use serverv2_machine::{Ban, Rejection};
+use serverv2_machine::{Ban, Rejection, UnknownGame};
 use serverv2_raft::log_limited;
 use serverv2_service::accounts::AccountError;
 use serverv2_stores::accounts::StoreError;
@@ -57,6 +57,10 @@ pub(super) struct ErrorBody<'a> {
     message: &'a str,
     /// Machine-readable error code.
     code: &'a str,
+    /// Only with `GAME_UNKNOWN`: the IDs of the games.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    games: Vec<String>,
 }
 
 /// An error response in the envelope of `/auth`.
@@ -66,6 +70,7 @@ pub(super) struct ApiError {
     message: String,
     code: &'static str,
     retry_after: Option<u32>,
+    games: Vec<String>,
 }
 
 /// The message and code for a guard that has failed unexpectedly.
@@ -79,7 +84,7 @@ const SPACE_RETRY_SECONDS: u32 = 30;
 impl ApiError {
     /// Creates an error without `Retry-After`.
     pub(super) fn new(status: StatusCode, message: impl Into<String>, code: &'static str) -> Self {
-        Self { status, message: message.into(), code, retry_after: None }
+        Self { status, message: message.into(), code, retry_after: None, games: Vec::new() }
     }
 
     /// Sets `Retry-After`, because the same request may succeed later.
@@ -272,10 +277,21 @@ impl From<AccountError> for ApiError {
     }
 }
 
+impl From<UnknownGame> for ApiError {
+    fn from(unknown: UnknownGame) -> Self {
+        if unknown.games.is_empty() {
+            return Self::unavailable();
+        }
+        let games = unknown.games.iter().map(ToString::to_string).collect();
+        Self { games, ..Self::new(StatusCode::NOT_FOUND, unknown.to_string(), "GAME_UNKNOWN") }
+    }
+}
+
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let message = language::current().translate(&self.message);
-        let body = ErrorBody { success: false, message: &message, code: self.code };
+        let body =
+            ErrorBody { success: false, message: &message, code: self.code, games: self.games };
         let mut response = json(self.status, &body);
         if let Some(seconds) = self.retry_after {
             retry_after(&mut response, seconds);

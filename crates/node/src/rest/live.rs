@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
+use axum::http::Uri;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
@@ -13,7 +14,9 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::App;
 use super::error::Success;
+use super::games::{AnyGame, AskedGame, GameParam, NoGame, name_in};
 use super::responses;
+use crate::app::games;
 
 /// Maximum number of battles in the response.
 const BATTLES_MAX: usize = 100;
@@ -21,7 +24,7 @@ const BATTLES_MAX: usize = 100;
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct LiveQuery {
-    /// Whether to list battles with scripted rules too.
+    /// Whether to list battles with scripted rules too, as with `game`.
     #[param(nullable = false)]
     scripted: Option<bool>,
 }
@@ -51,31 +54,34 @@ struct LivePlayer {
     name: String,
 }
 
-/// List up to 100 battles that are open to spectators.
+/// List up to 100 battles of one game that are open to spectators.
 ///
 /// Leaves out the battles of private rooms and invitations. Empty if the operator has disabled
 /// `PUBLIC_BATTLES`.
 #[utoipa::path(
     get, path = "/api/v1/live-battles", operation_id = "list_live_battles", tag = "Battle reports",
-    params(LiveQuery),
+    params(GameParam, LiveQuery),
     responses(
         (status = 200, description = "The battles.", body = Success<Vec<LiveBattle>>),
-        responses::NodeStarting,
+        NoGame, responses::NodeStarting,
     ),
     security(()),
 )]
 pub(super) async fn live(
     State(app): State<Arc<App>>,
+    AskedGame(game): AnyGame,
     query: Result<Query<LiveQuery>, QueryRejection>,
+    uri: Uri,
 ) -> Response {
-    let has_scripted = query.is_ok_and(|Query(query)| query.scripted == Some(true));
+    let has_scripted =
+        name_in(&uri).is_some() || query.is_ok_and(|Query(query)| query.scripted == Some(true));
     let mut battles = Vec::new();
     if app.settings.public_battles {
         let read = app.cluster.read(|machine, records| {
             let is_public = |room: &RoomView<'_>| has_scripted || !room.setup.pack.is_scripted();
             // Stop at the limit, to avoid scanning all rooms. These are not necessarily the newest.
-            let mut rooms: Vec<_> =
-                machine.listed_rooms(records).filter(is_public).take(BATTLES_MAX).collect();
+            let rooms = games::listed_rooms(machine, records, &game);
+            let mut rooms: Vec<_> = rooms.filter(is_public).take(BATTLES_MAX).collect();
             rooms.sort_by_key(|room| std::cmp::Reverse(room.setup.at));
             rooms.iter().map(live_battle).collect()
         });
@@ -91,7 +97,7 @@ fn live_battle(room: &RoomView<'_>) -> LiveBattle {
     };
     LiveBattle {
         battle_room_id: room.id,
-        rule_set_id: room.mode.map(|mode| mode.rule_set.as_str().to_owned()),
+        rule_set_id: room.mode.map(|mode| mode.rule_set.name().to_owned()),
         players: room.setup.players.each_ref().map(live_player),
         started_at: iso_timestamp(room.setup.wall),
     }

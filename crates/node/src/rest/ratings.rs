@@ -11,13 +11,14 @@ use axum::http::header::RETRY_AFTER;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use serverv2_machine::{PlayerId, RATING_START, RuleSetId};
+use serverv2_machine::{Game, PlayerId, RATING_START, RuleSetId};
 use serverv2_stores::accounts::StoreError;
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::error::{Success, json};
+use super::games::{AnyGame, AskedGame, GameParam, NoGame};
 use super::reports::query::{QueryParams, leading_number};
 use super::reports::rows::Paged;
 use super::{App, responses};
@@ -111,6 +112,15 @@ enum RatingsUnavailable {
     Starting(super::error::ErrorBody<'static>),
 }
 
+/// The player has no rating, or the game is unknown.
+#[derive(ToSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "describes two different responses")]
+enum RatingNotFound {
+    Rating(RatingErrorBody),
+    Game(super::error::ErrorBody<'static>),
+}
+
 /// An error response of a rating route.
 #[derive(Debug)]
 struct RatingRouteError {
@@ -162,48 +172,51 @@ fn limit(query: &QueryParams, default: usize) -> Result<usize, RatingRouteError>
     }
 }
 
-/// Get all of a player's ratings.
+/// Get all of a player's ratings in one game.
 ///
 /// A player has one rating for each rule set that they have played.
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}", operation_id = "player_ratings", tag = "Ratings",
-    params(responses::PlayerInPath),
+    params(responses::PlayerInPath, GameParam),
     responses(
         (
             status = 200, body = Success<Vec<PlayerRating>>,
             description = "The ratings, highest first. Empty for an unknown player."
         ),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
-        RatingStorageErrors,
+        NoGame, RatingStorageErrors,
     ),
     security(()),
 )]
 async fn player_ratings(
     State(app): State<Arc<App>>,
     Path(player): Path<String>,
+    AskedGame(game): AnyGame,
 ) -> Result<Response, RatingRouteError> {
-    let rows = ratings(&app, &player, "Failed to get player all ELOs").await?;
+    let rows = ratings(&app, &game, &player, "Failed to get player all ELOs").await?;
     Ok(Success::response(None, rows))
 }
 
 async fn ratings(
     app: &App,
+    game: &Game,
     player: &str,
     failed: &'static str,
 ) -> Result<Vec<PlayerRating>, RatingRouteError> {
     let Ok(player) = player.parse::<PlayerId>() else { return Ok(Vec::new()) };
     let ratings = app.reports.ratings.of_player(player).await.map_err(storage_error(failed))?;
-    Ok(ratings.into_iter().map(|rated| PlayerRating::new(player, rated)).collect())
+    let in_game = ratings.into_iter().filter(|rated| game.owns(&rated.rule_set));
+    Ok(in_game.map(|rated| PlayerRating::new(player, rated)).collect())
 }
 
 /// Get a player's rating in one rule set.
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}", operation_id = "player_rating", tag = "Ratings",
-    params(responses::PlayerInPath, RuleSetInPath),
+    params(responses::PlayerInPath, RuleSetInPath, GameParam),
     responses(
         (status = 200, description = "The rating.", body = Success<PlayerRating>),
         (status = 400, description = "The path is not valid UTF-8.", body = String),
-        (status = 404, description = "The player has no rating in this rule set.", body = RatingErrorBody),
+        (status = 404, description = "The player has no rating in this rule set. `GAME_UNKNOWN`: there is no such game.", body = RatingNotFound),
         RatingStorageErrors,
     ),
     security(()),
@@ -211,8 +224,9 @@ async fn ratings(
 async fn player_rating(
     State(app): State<Arc<App>>,
     Path((player, rule_set)): Path<(String, String)>,
+    AskedGame(game): AnyGame,
 ) -> Result<Response, RatingRouteError> {
-    let rows = ratings(&app, &player, "Failed to get player ELO").await?;
+    let rows = ratings(&app, &game, &player, "Failed to get player ELO").await?;
     let row = rows.into_iter().find(|row| row.rule_set_id == rule_set);
     let row = row.ok_or_else(|| route_error(StatusCode::NOT_FOUND, "Player ELO not found"))?;
     Ok(Success::response(None, row))
@@ -222,7 +236,7 @@ async fn player_rating(
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}/history", operation_id = "rated_battles",
     tag = "Ratings",
-    params(responses::PlayerInPath, RuleSetInPath, HistoryParams),
+    params(responses::PlayerInPath, RuleSetInPath, GameParam, HistoryParams),
     responses(
         (
             status = 200, body = Success<Vec<GameRow>>,
@@ -233,13 +247,14 @@ async fn player_rating(
             description = "`limit` is too large. A plain-text response means that the path is not valid UTF-8.",
             content((RatingErrorBody = "application/json"), (String = "text/plain"))
         ),
-        RatingStorageErrors,
+        NoGame, RatingStorageErrors,
     ),
     security(()),
 )]
 async fn rated_battles(
     State(app): State<Arc<App>>,
     Path((player, rule_set)): Path<(String, String)>,
+    AskedGame(game): AnyGame,
     headers: HeaderMap,
     uri: Uri,
 ) -> Result<Response, RatingRouteError> {
@@ -248,7 +263,7 @@ async fn rated_battles(
     let (Ok(player), Ok(rule_set)) = (player.parse(), rule_set.parse()) else {
         return Ok(Success::response(None, Vec::<GameRow>::new()));
     };
-    let games = app.reports.ratings.games(player, &rule_set, limit).await;
+    let games = app.reports.ratings.games(player, &game.key(&rule_set), limit).await;
     let opponents = games.iter().map(|game| game.opponent).collect();
     // Return the battles even if the names cannot be read.
     let names = app.accounts.names(opponents).await.unwrap_or_default();
@@ -265,7 +280,7 @@ async fn rated_battles(
 /// out.
 #[utoipa::path(
     get, path = "/api/v1/elo/leaderboard/{ruleSetId}", operation_id = "rating_leaderboard", tag = "Ratings",
-    params(RuleSetInPath, LeaderboardParams),
+    params(RuleSetInPath, GameParam, LeaderboardParams),
     responses(
         (
             status = 200, body = Success<Paged<BoardRow>>,
@@ -276,13 +291,14 @@ async fn rated_battles(
             description = "`limit` is too large. A plain-text response means that the path is not valid UTF-8.",
             content((RatingErrorBody = "application/json"), (String = "text/plain"))
         ),
-        RatingStorageErrors,
+        NoGame, RatingStorageErrors,
     ),
     security(()),
 )]
 async fn leaderboard(
     State(app): State<Arc<App>>,
     Path(rule_set): Path<String>,
+    AskedGame(game): AnyGame,
     uri: Uri,
 ) -> Result<Response, RatingRouteError> {
     let query = QueryParams::from_uri(&uri);
@@ -291,7 +307,7 @@ async fn leaderboard(
     let Ok(rule_set) = rule_set.parse::<RuleSetId>() else {
         return Ok(Success::response(None, Paged::<BoardRow>::new(Vec::new(), 0, limit, offset)));
     };
-    let page = app.reports.ratings.leaderboard(&rule_set, offset, limit).await;
+    let page = app.reports.ratings.leaderboard(&game.key(&rule_set), offset, limit).await;
     let page = page.map_err(storage_error("Failed to get ELO leaderboard"))?;
     let rows = page.rows.into_iter().map(BoardRow::new).collect();
     Ok(Success::response(None, Paged::new(rows, page.total, limit, offset)))
@@ -300,7 +316,7 @@ async fn leaderboard(
 /// Get rating statistics for a rule set.
 #[utoipa::path(
     get, path = "/api/v1/elo/statistics/{ruleSetId}", operation_id = "rating_statistics", tag = "Ratings",
-    params(RuleSetInPath),
+    params(RuleSetInPath, GameParam),
     responses(
         (
             status = 200, body = Success<RatingStatisticsRow>,
@@ -308,18 +324,19 @@ async fn leaderboard(
              players, `average_elo` and `total_games` are estimates."
         ),
         (status = 400, description = "The path is not valid UTF-8.", body = String),
-        RatingStorageErrors,
+        NoGame, RatingStorageErrors,
     ),
     security(()),
 )]
 async fn statistics(
     State(app): State<Arc<App>>,
     Path(rule_set): Path<String>,
+    AskedGame(game): AnyGame,
 ) -> Result<Response, RatingRouteError> {
     let Ok(rule_set) = rule_set.parse::<RuleSetId>() else {
         return Ok(Success::response(None, RatingStatisticsRow::new(&Default::default())));
     };
-    let statistics = app.reports.ratings.statistics(&rule_set).await;
+    let statistics = app.reports.ratings.statistics(&game.key(&rule_set)).await;
     let statistics = statistics.map_err(storage_error("Failed to get ELO statistics"))?;
     Ok(Success::response(None, RatingStatisticsRow::new(&statistics)))
 }
@@ -333,21 +350,22 @@ async fn statistics(
     params(
         ("playerA" = String, Path, description = "The first player's ID."),
         ("playerB" = String, Path, description = "The second player's ID."),
-        RuleSetInPath,
+        RuleSetInPath, GameParam,
     ),
     responses(
         (status = 200, description = "Both ratings and the resulting win probabilities.", body = Success<Odds>),
         (status = 400, description = "The path is not valid UTF-8.", body = String),
-        RatingStorageErrors,
+        NoGame, RatingStorageErrors,
     ),
     security(()),
 )]
 async fn predict(
     State(app): State<Arc<App>>,
     Path((player_a, player_b, rule_set)): Path<(String, String, String)>,
+    AskedGame(game): AnyGame,
 ) -> Result<Response, RatingRouteError> {
     let rating = async |player: &str| {
-        let rows = ratings(&app, player, "Failed to predict the battle").await?;
+        let rows = ratings(&app, &game, player, "Failed to predict the battle").await?;
         let row = rows.into_iter().find(|row| row.rule_set_id == rule_set);
         Ok(row.map_or(RATING_START, |row| row.elo_rating))
     };

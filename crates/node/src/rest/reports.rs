@@ -201,7 +201,7 @@ async fn battles(
             // Serialising strings and numbers into memory cannot fail.
             let _ = serde_json::to_writer(
                 &mut text,
-                &BattleRecord::new(&report, body.as_ref(), result),
+                &BattleRecord::new(&app, &report, body.as_ref(), result),
             );
             Ok::<_, StoreError>(Bytes::from(text))
         }
@@ -260,7 +260,7 @@ pub(super) async fn response(
     let Some(report) = found else { return Ok(None) };
     let (mut report, body) = reports(app).read(report, reader, None).await?;
     let result = app.reports.settle(&mut report);
-    Ok(Some(json(StatusCode::OK, &BattleRecord::new(&report, body.as_ref(), result))))
+    Ok(Some(json(StatusCode::OK, &BattleRecord::new(app, &report, body.as_ref(), result))))
 }
 
 /// List a player's battles, newest first.
@@ -296,7 +296,7 @@ async fn battles_of(
         .await
         .map_err(|error| storage_error(&error))?;
     page.rows.iter_mut().for_each(|own| drop(app.reports.settle(&mut own.report)));
-    let data = page.rows.iter().map(PlayerBattle::new).collect();
+    let data = page.rows.iter().map(|own| PlayerBattle::new(&app, own)).collect();
     Ok(json(StatusCode::OK, &Paged::new(data, page.total, limit, offset)))
 }
 

@@ -1,4 +1,4 @@
-//! Public routes for the rule sets of the active pack (docs/protocol §1.11).
+//! Public routes for the rule sets of a game (docs/protocol §1.11).
 
 use std::sync::Arc;
 
@@ -9,15 +9,17 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use serverv2_battle::BattleEngine;
 use serverv2_battle::rulesets::RuleSet;
-use serverv2_machine::{RatingWindow, SeatRange};
+use serverv2_machine::{Game, RatingWindow, SeatRange};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::App;
-use super::error::{ApiError, Success, json};
+use super::error::{ApiError, ErrorBody, Success, json};
+use super::games::{AskedGame, GameParam, NoGame};
 use super::language;
 use super::responses::{self, always_true};
+use crate::app::games;
 
 /// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
@@ -164,25 +166,36 @@ struct Unknown {
     error: &'static str,
 }
 
-/// Returns the engine for new battles. Fails instead of waiting if it is not loaded yet, because these routes can be
-/// called without limit.
-fn engine(app: &App) -> Result<Arc<dyn BattleEngine>, ApiError> {
-    let pack = app.cluster.read(|machine, _| machine.active_pack().cloned()).value;
-    let pack = pack.filter(|pack| app.engines.is_loaded(pack));
-    pack.and_then(|pack| app.engines.get(&pack)).ok_or_else(ApiError::unavailable)
+/// The rule set or its game is unknown.
+#[derive(ToSchema)]
+#[serde(untagged)]
+#[schema(as = RuleSetNotFound)]
+#[expect(dead_code, reason = "describes two different responses")]
+enum NotFound {
+    RuleSet(Unknown),
+    Game(ErrorBody<'static>),
+}
+
+/// Returns the engine for a game's new battles.
+async fn engine(app: &App, game: &Game) -> Result<Arc<dyn BattleEngine>, ApiError> {
+    games::load(app, &game.pack).await.ok_or_else(ApiError::unavailable)
 }
 
 /// List the rule sets.
 #[utoipa::path(
     get, path = "/api/v1/rulesets", operation_id = "list_rule_sets", tag = "Rule sets",
+    params(GameParam),
     responses(
         (status = 200, description = "All rule sets, ordered by ID.", body = Success<Vec<Row<'static>>>),
-        responses::NodeStarting,
+        NoGame, responses::NodeStarting,
     ),
     security(()),
 )]
-async fn list(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let engine = engine(&app)?;
+async fn list(
+    State(app): State<Arc<App>>,
+    AskedGame(game): AskedGame,
+) -> Result<Response, ApiError> {
+    let engine = engine(&app, &game).await?;
     Ok(Success::response(
         None,
         engine.rule_sets().iter().map(|it| Row::summary(it, &*engine)).collect::<Vec<_>>(),
@@ -194,14 +207,18 @@ async fn list(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
 /// Clients show ratings and a leaderboard for these.
 #[utoipa::path(
     get, path = "/api/v1/rulesets/elo-enabled", operation_id = "list_rated_rule_sets", tag = "Rule sets",
+    params(GameParam),
     responses(
         (status = 200, description = "The rated rule sets, ordered by ID. May be empty.", body = Success<Vec<Row<'static>>>),
-        responses::NodeStarting,
+        NoGame, responses::NodeStarting,
     ),
     security(()),
 )]
-async fn rated(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let engine = engine(&app)?;
+async fn rated(
+    State(app): State<Arc<App>>,
+    AskedGame(game): AskedGame,
+) -> Result<Response, ApiError> {
+    let engine = engine(&app, &game).await?;
     let rated = engine.rule_sets().iter().filter(|rule_set| rule_set.window().is_some());
     Ok(Success::response(None, rated.map(|it| Row::summary(it, &*engine)).collect::<Vec<_>>()))
 }
@@ -209,11 +226,11 @@ async fn rated(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
 /// Get one rule set.
 #[utoipa::path(
     get, path = "/api/v1/rulesets/{id}", operation_id = "rule_set", tag = "Rule sets",
-    params(("id" = String, Path, description = "The rule set's ID, as returned by the lists.")),
+    params(("id" = String, Path, description = "The rule set's ID, as returned by the lists."), GameParam),
     responses(
         (status = 200, description = "The rule set, with its rules.", body = Success<Row<'static>>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
-        (status = 404, description = "No rule set has this ID.", body = Unknown),
+        (status = 404, description = "No rule set has this ID. `GAME_UNKNOWN`: there is no such game.", body = NotFound),
         responses::NodeStarting,
     ),
     security(()),
@@ -221,8 +238,9 @@ async fn rated(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
 async fn get_rule_set(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
+    AskedGame(game): AskedGame,
 ) -> Result<Response, ApiError> {
-    let engine = engine(&app)?;
+    let engine = engine(&app, &game).await?;
     Ok(match engine.rule_sets().get(&id) {
         Some(rule_set) => Success::response(None, Row::detailed(rule_set, &*engine)),
         None => json(StatusCode::NOT_FOUND, &Unknown { error: "Rule set not found" }),

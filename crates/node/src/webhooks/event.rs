@@ -37,6 +37,7 @@ struct EventPlayer {
 struct BattleData {
     #[schema(value_type = NanoIdText)]
     room_id: RoomId,
+    game: String,
     #[schema(required = true)]
     rule_set_id: Option<String>,
     is_correspondence: bool,
@@ -158,7 +159,8 @@ fn battle_data(
     );
     let battle = BattleData {
         room_id: room,
-        rule_set_id: webhook.rule_set.as_ref().map(ToString::to_string),
+        game: machine.game_id(webhook.rule_set.as_ref()).to_string(),
+        rule_set_id: webhook.rule_set.as_ref().map(|it| it.name().to_owned()),
         is_correspondence: webhook.is_correspondence,
         players: players.iter().copied().map(player).collect(),
         reference: webhook.reference.0.clone(),

@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use serverv2_battle::engine::{DISCONNECT, reason_on_wire};
 use serverv2_machine::{
-    ABORTED, BattleResult, EXPIRED, EndReason, FinalResult, Outcome, PlayerId, PlayerStats,
+    ABORTED, BattleResult, EXPIRED, EndReason, FinalResult, GameId, Outcome, PlayerId, PlayerStats,
     RULES_FAILED, ReportDetails, ReportMessages, ReportResult, ReportRow, ReportStatistics,
-    ResultRecord, RoomId, Score, Seat, Seats, Standing, WallTime,
+    ResultRecord, RoomId, RuleSetId, Score, Seat, Seats, Standing, WallTime,
 };
 use tokio::time::Instant;
 
@@ -114,6 +114,8 @@ pub struct ReportEndTime {
 pub struct Report {
     /// The report's public ID.
     pub id: String,
+    /// The battle's game, unless that is the cluster's first.
+    pub(crate) game: Option<GameId>,
     /// Seat A, then seat B. Of more seats, the two best placed. A solo battle has a placeholder.
     pub sides: [ReportSide; 2],
     /// All seats. Empty if the battle had two, and `sides` and `winner` say everything.
@@ -324,6 +326,7 @@ impl Report {
         };
         Self {
             id: row.id().to_string(),
+            game: details.rule_set.as_ref().and_then(RuleSetId::named_game),
             sides,
             seats,
             started: row.started,

@@ -99,6 +99,13 @@ export function tests() {
     }
   })
 
+  test('1.11 (later, built) GET /games lists the one game, and another name is GAME_UNKNOWN', async () => {
+    const [{ id, isDefault }, ...others] = bodyOf(await send('GET', `${API}/games`)).data
+    assert.deepEqual([isDefault, others], [true, []])
+    const unknown = await send('GET', `${API}/rulesets?game=nothing`)
+    assert.deepEqual([unknown.status, bodyOf(unknown).code, bodyOf(unknown).games], [404, 'GAME_UNKNOWN', [id]])
+  })
+
   test('1.11 (later, built) GET /rulesets lists rule sets, and /rulesets/elo-enabled those matched by rating', async () => {
     const list = async path => {
       const answer = await send('GET', `${API}/rulesets${path}`)

@@ -17,13 +17,14 @@ use serverv2_battle::recording::Reader;
 use serverv2_battle::results::{SeatResult, WireResult};
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
-    AssignmentsView, CorrespondenceRow, CorrespondenceView, LogTime, Machine, PlayerId, Records,
-    ReportId, ResultRecord, RoomId, RoomView, WallTime, external_id,
+    AssignmentsView, CorrespondenceRow, CorrespondenceView, Game, LogTime, Machine, PlayerId,
+    Records, ReportId, ResultRecord, RoomId, RoomView, RuleSetId, WallTime, external_id,
 };
 use tokio::time::timeout;
 use utoipa::{IntoParams, ToSchema};
 
 use super::request::{self, NamedPlayer, Refused, RoomInPath, refusal};
+use crate::app::games;
 use crate::rest::error::{ApiError, Success};
 use crate::rest::{App, reports, responses};
 
@@ -42,6 +43,9 @@ pub struct BackendBattle {
     /// The id that the battle's webhooks have.
     #[schema(value_type = NanoIdText)]
     pub room_id: RoomId,
+    /// The game's id.
+    #[serde(default)]
+    pub game: String,
     /// Null, like `isCorrespondence`, once only the battle's report is left.
     #[schema(required = true)]
     pub rule_set_id: Option<String>,
@@ -135,6 +139,8 @@ pub(super) struct PageQuery {
     id: Option<String>,
     /// Lists only the battles of the user with this external id.
     external_id: Option<String>,
+    /// Lists only this game's battles.
+    game: Option<String>,
     /// The language of the refusals that all routes share.
     #[expect(dead_code, reason = "read for every route")]
     lang: Option<String>,
@@ -147,8 +153,8 @@ pub(super) fn time_of(app: &App, at: LogTime) -> String {
 
 impl BackendBattle {
     fn new<'a>(
-        records: &dyn Records,
-        (room, started): (RoomId, WallTime),
+        (machine, records): (&Machine, &dyn Records),
+        (room, started, rule_set): (RoomId, WallTime, Option<&RuleSetId>),
         players: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Self {
         let player = |(id, name): (&str, &str)| BackendPlayer {
@@ -166,7 +172,8 @@ impl BackendBattle {
         let reference = AssignmentsView::new(records).get(room).and_then(|it| it.reference);
         Self {
             room_id: room,
-            rule_set_id: None,
+            game: machine.game_id(rule_set).to_string(),
+            rule_set_id: rule_set.map(|it| it.name().to_owned()),
             is_correspondence: None,
             reference: reference.map(|it| it.to_string()),
             report_id: ReportId::for_room(room).to_string(),
@@ -178,12 +185,12 @@ impl BackendBattle {
     }
 
     /// Describes a live battle, without whose turn it is.
-    fn live(records: &dyn Records, room: &RoomView<'_>) -> Self {
+    fn live(state: (&Machine, &dyn Records), room: &RoomView<'_>) -> Self {
         let players = room.setup.players.iter().map(|it| (it.player.as_str(), &*it.name));
-        let mut battle = Self::new(records, (room.id, room.setup.wall), players);
+        let rule_set = room.mode.map(|mode| &mode.rule_set);
+        let mut battle = Self::new(state, (room.id, room.setup.wall, rule_set), players);
         battle.players.iter_mut().for_each(|player| player.is_on_turn = None);
-        let rule_set_id = room.mode.map(|mode| mode.rule_set.to_string());
-        Self { rule_set_id, is_correspondence: Some(false), ..battle }
+        Self { is_correspondence: Some(false), ..battle }
     }
 
     fn correspondence(
@@ -192,9 +199,9 @@ impl BackendBattle {
         (room, row): &(RoomId, CorrespondenceRow),
     ) -> Self {
         let players = row.players.iter().zip(&row.names).map(|(id, name)| (id.as_str(), &**name));
-        let mut battle = Self::new(records, (*room, row.started), players);
-        (battle.rule_set_id, battle.is_correspondence) =
-            (Some(row.rule_set.to_string()), Some(true));
+        let mut battle =
+            Self::new((machine, records), (*room, row.started, Some(&row.rule_set)), players);
+        battle.is_correspondence = Some(true);
         let seats = row.players.map_seats(|seat| {
             let is_on_turn = row.turn.prompts[seat].is_some();
             (is_on_turn, is_on_turn.then(|| machine.correspondence_deadline(row, seat)))
@@ -208,7 +215,11 @@ impl BackendBattle {
 
     pub(super) fn ended(machine: &Machine, records: &dyn Records, record: &ResultRecord) -> Self {
         let players = record.seats.iter().map(|it| (it.player.as_str(), &*it.name));
-        let battle = Self::new(records, (record.room, record.started), players);
+        let battle = Self::new(
+            (machine, records),
+            (record.room, record.started, record.rule_set.as_ref()),
+            players,
+        );
         // The lists are present here even if they are empty, and so replace the result's.
         let mut result = WireResult { places: Vec::new(), ..record.into() };
         let winner = record.outcome.and_then(|it| battle.players.get(it.sole_winner()?.index()));
@@ -221,7 +232,6 @@ impl BackendBattle {
         };
         let reference = record.assignment.as_ref().and_then(|it| it.reference.as_deref());
         Self {
-            rule_set_id: record.rule_set.as_ref().map(ToString::to_string),
             is_correspondence: record.rule_set.as_ref().map(|_| record.is_correspondence),
             reference: reference.map(str::to_owned).or(battle.reference),
             result: Some(result),
@@ -256,21 +266,23 @@ async fn add_live_turns(app: &App, battles: &mut [BackendBattle]) {
 fn page(
     app: &App,
     (machine, records): (&Machine, &dyn Records),
-    player: Option<PlayerId>,
+    (player, game): (Option<PlayerId>, Option<&Game>),
     (after, limit): (Option<RoomId>, usize),
 ) -> BattlePage {
     let view = CorrespondenceView::new(records);
+    let is_wanted =
+        |rule_set: Option<&RuleSetId>| game.is_none_or(|game| machine.game_id(rule_set) == game.id);
     let (rows, live): (Box<dyn Iterator<Item = _>>, Box<dyn Iterator<Item = _>>) = match player {
         Some(it) => (Box::new(view.of_player(it).into_iter()), Box::new(machine.live_rooms_of(it))),
         None => {
             let rooms = machine.rooms_after(after).filter_map(|id| machine.room(id));
             let live = rooms.filter(|it| it.is_live() && !it.setup.clocks.is_correspondence());
-            (Box::new(view.after(after)), Box::new(live.take(limit + 1)))
+            (Box::new(view.after(after)), Box::new(live))
         }
     };
     let (mut battles, mut next) = (Vec::new(), None);
     for (examined, row) in (1..).zip(rows.filter(|(room, _)| Some(*room) > after)) {
-        if row.1.end.is_none() {
+        if row.1.end.is_none() && is_wanted(Some(&row.1.rule_set)) {
             battles.push(BackendBattle::correspondence(app, (machine, records), &row));
         }
         if battles.len() > limit || examined == EXAMINED_MAX {
@@ -279,7 +291,10 @@ fn page(
         }
     }
     let live = live.filter(|room| Some(room.id) > after && next.is_none_or(|last| room.id <= last));
-    battles.extend(live.map(|room| BackendBattle::live(records, &room)));
+    let live = live.filter(|room| is_wanted(room.mode.map(|mode| &mode.rule_set)));
+    // A player's few battles are not in the order of their ids.
+    let live = live.take(if player.is_some() { usize::MAX } else { limit + 1 });
+    battles.extend(live.map(|room| BackendBattle::live((machine, records), &room)));
     battles.sort_by_key(|battle| battle.room_id);
     if battles.len() > limit {
         battles.truncate(limit);
@@ -313,9 +328,15 @@ pub(super) async fn list(
     let named = NamedPlayer { id: query.id, external_id: query.external_id, team: None };
     let is_named = named.id.is_some() || named.external_id.is_some();
     let player = is_named.then(|| request::player_id(&app, &named, "")).transpose()?;
+    let game = query.game.filter(|name| !name.is_empty()).map(|name| {
+        app.cluster.read(|machine, _| games::find_even_retired(machine, Some(&name))).value
+    });
+    let game = game.transpose()?;
     let mut found = app
         .cluster
-        .read(|machine, records| page(&app, (machine, records), player, (after, limit)))
+        .read(|machine, records| {
+            page(&app, (machine, records), (player, game.as_ref()), (after, limit))
+        })
         .value;
     add_live_turns(&app, &mut found.battles).await;
     Ok(Success::response(None, found))
@@ -347,7 +368,7 @@ pub(super) async fn find(app: &App, room: RoomId) -> Result<BackendBattle, ApiEr
         }
         match CorrespondenceView::new(records).get(room) {
             Some(row) => Some(BackendBattle::correspondence(app, (machine, records), &(room, row))),
-            None => machine.room(room).map(|it| BackendBattle::live(records, &it)),
+            None => machine.room(room).map(|it| BackendBattle::live((machine, records), &it)),
         }
     });
     if let Some(battle) = known.await.map_err(refusal)?.value {
@@ -356,9 +377,11 @@ pub(super) async fn find(app: &App, room: RoomId) -> Result<BackendBattle, ApiEr
     let report = app.reports.store.find(&ReportId::for_room(room).to_string()).await;
     let report = report.map_err(|error| ApiError::from_proposal(error, request::FAILED))?;
     // The database has the start of a battle that a restore has lost.
-    let record =
-        report.and_then(|it| it.released_result(room)).ok_or_else(|| request::no_battle(room))?;
-    Ok(app.cluster.read(|machine, records| BackendBattle::ended(machine, records, &record)).value)
+    let record = report.as_ref().and_then(|it| it.released_result(room));
+    let (report, record) = report.zip(record).ok_or_else(|| request::no_battle(room))?;
+    let battle =
+        app.cluster.read(|machine, records| BackendBattle::ended(machine, records, &record));
+    Ok(BackendBattle { game: app.reports.game_of(&report).to_string(), ..battle.value })
 }
 
 /// Like [`find`], for a page.

@@ -51,8 +51,8 @@ pub(super) enum Refused {
     /// `SECRET_INVALID`: the secret is missing or wrong.
     #[response(status = 401)]
     WrongSecret(ErrorBody<'static>),
-    /// `BACKEND_DISABLED`: the operator has set no secret. `PLAYER_NOT_FOUND`, `BATTLE_NOT_FOUND`: there is no such player
-    /// or battle.
+    /// `BACKEND_DISABLED`: the operator has set no secret. `PLAYER_NOT_FOUND`, `BATTLE_NOT_FOUND`, `GAME_UNKNOWN`: there is
+    /// no such player, battle or game.
     #[response(status = 404)]
     NotFound(ErrorBody<'static>),
 }

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{Assignment, Digest, KeyScope, RoomId, Started};
-use serverv2_service::backend::StartError;
+use serverv2_service::backend::{StartError, WantedTerms};
 use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
@@ -24,6 +24,8 @@ struct StartForm {
     /// The players, in the order of their seats.
     #[schema(min_items = 1, max_items = 8)]
     players: Vec<NamedPlayer>,
+    /// The game's id. Without it, the default game.
+    game: Option<String>,
     /// The rule set. It decides whether the battle is live or played by correspondence.
     rule_set_id: String,
     /// Values for the rule set's options. Those that it lacks have their defaults.
@@ -88,14 +90,25 @@ pub(super) async fn start(
 
 impl StartForm {
     fn assignment(&self, header: Option<&str>) -> Result<Assignment, ApiError> {
-        let Self { players, rule_set_id, options, is_rated, is_listed, reference, idempotency_key } =
-            self;
+        let Self {
+            players,
+            game,
+            rule_set_id,
+            options,
+            is_rated,
+            is_listed,
+            reference,
+            idempotency_key,
+        } = self;
         reference.iter().try_for_each(|it| studio::check_id("reference", it))?;
         idempotency_key.iter().try_for_each(|it| studio::check_id("idempotencyKey", it))?;
         let is_listed = is_listed.unwrap_or(true);
         let players: Vec<_> =
             players.iter().map(|it| json!([it.id, it.external_id, it.team])).collect();
         let mut request = json!([players, rule_set_id, is_rated, is_listed, reference, options]);
+        if let (Json::Array(fields), Some(game)) = (&mut request, game) {
+            fields.push(json!(game));
+        }
         request.sort_all_objects();
         Ok(Assignment {
             key: idempotency_key.as_deref().or(header).map(hash),
@@ -108,7 +121,12 @@ impl StartForm {
     async fn start(self, app: &App, assignment: Assignment) -> Result<Started, ApiError> {
         let ids = request::player_ids(app, &self.players).await?;
         let teams = self.players.into_iter().map(|it| it.team.unwrap_or_default());
-        let terms = (&*self.rule_set_id, self.is_rated, self.options.as_ref());
+        let terms = WantedTerms {
+            game: self.game.as_deref().filter(|it| !it.is_empty()),
+            rule_set: &self.rule_set_id,
+            is_rated: self.is_rated,
+            options: self.options.as_ref(),
+        };
         let started =
             app.service.start_battle(ids.into_iter().zip(teams).collect(), terms, assignment);
         started.await.map_err(start_error)
@@ -119,6 +137,7 @@ fn start_error(error: StartError) -> ApiError {
     match error {
         StartError::KeyReused => idempotency::reused(),
         StartError::NoPack => ApiError::unavailable(),
+        StartError::UnknownGame(unknown) => unknown.into(),
         StartError::NoPlayer(at) => request::no_player(&format!("players[{at}]")),
         StartError::UnknownRuleSet(known) => {
             ApiError::validation(format!("ruleSetId must be one of {}", known.join(", ")))

@@ -37,7 +37,7 @@ impl PlayerRating {
     ) -> Self {
         Self {
             player_id: player.to_string(),
-            rule_set_id: rule_set.to_string(),
+            rule_set_id: rule_set.name().to_owned(),
             elo_rating: rating.value,
             games_played: rating.games(),
             wins: rating.wins,

@@ -4,11 +4,13 @@ use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use serverv2_base::text::time;
 use serverv2_battle::results::WireResult;
-use serverv2_machine::{PlayerStats, ReportStatistics, ResultRecord};
+use serverv2_machine::{GameId, PlayerStats, ReportStatistics, ResultRecord};
 use serverv2_stores::reports::{
     FoundPlayer, PlayerReport, Report, ReportBody, ReportMetadata, ReportSeat,
 };
 use utoipa::ToSchema;
+
+use crate::app::App;
 
 /// One page of a list.
 #[derive(Serialize, ToSchema)]
@@ -72,6 +74,16 @@ pub(in crate::rest) struct BattleRecord<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     result: Option<WireResult>,
+    /// Present only if the cluster has several games.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false)]
+    game: Option<GameId>,
+}
+
+/// Returns the game that a row names. With a single game, rows keep the form of the Node server.
+fn game_of(app: &App, report: &Report) -> Option<GameId> {
+    let has_several = app.cluster.read(|machine, _| machine.games().nth(1).is_some()).value;
+    has_several.then(|| app.reports.game_of(report))
 }
 
 /// A player of a reported battle.
@@ -148,6 +160,7 @@ impl Serialize for RawOrEmpty<'_> {
 
 impl<'a> BattleRecord<'a> {
     pub(super) fn new(
+        app: &App,
         report: &'a Report,
         body: Option<&'a ReportBody>,
         result: Option<ResultRecord>,
@@ -173,6 +186,7 @@ impl<'a> BattleRecord<'a> {
             created_at: time::as_stored(report.created),
             result: result.filter(|it| it.is_scripted).as_ref().map(Into::into),
             players: ReportPlayer::all(report),
+            game: game_of(app, report),
         }
     }
 }
@@ -197,13 +211,18 @@ pub(super) struct PlayerBattle<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     players: Vec<ReportPlayer<'a>>,
+    /// As in a battle's record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false)]
+    game: Option<GameId>,
 }
 
 impl<'a> PlayerBattle<'a> {
-    pub(super) fn new(own: &'a PlayerReport) -> Self {
+    pub(super) fn new(app: &App, own: &'a PlayerReport) -> Self {
         let (report, opponent) = (&own.report, own.opponent());
         Self {
             players: ReportPlayer::all(report),
+            game: game_of(app, report),
             id: &report.id,
             opponent_id: &opponent.player,
             opponent_name: &opponent.name,

@@ -112,6 +112,7 @@ fn room(machine: &Machine, records: &dyn Records, names: &MirrorNames, id: RoomI
     }
     let fields = vec![
         ("id", id.to_string()),
+        ("game", machine.room_game(id).to_string()),
         ("status", status.to_owned()),
         ("players", json!(players).to_string()),
         ("sessions", json!(sessions).to_string()),
@@ -160,6 +161,7 @@ fn ticket(machine: &Machine, names: &MirrorNames, id: PlayerId, writes: &mut Vec
     let fields = vec![
         ("playerId", id.to_string()),
         ("sessionId", ticket.session.session.as_str().to_owned()),
+        ("game", machine.game_id(ticket.queue.map(|(queue, _)| &queue.rule_set)).to_string()),
         ("joinTime", ticket.wall.0.to_string()),
         ("playerData", ticket.team.to_string()),
     ];

@@ -231,7 +231,7 @@ async fn stored_ratings(
     let rows = tx.rows(sql, &[player.to_string().into()]).await?;
     let read = |row: &Row| {
         let rule_set: String = row.try_get(0)?;
-        Ok(rule_set.parse().ok().zip(Some(rating_of(row, 1)?)))
+        Ok(RuleSetId::from_stored(&rule_set).ok().zip(Some(rating_of(row, 1)?)))
     };
     rows.iter().filter_map(|row| read(row).transpose()).collect()
 }
@@ -387,7 +387,7 @@ async fn write(
 fn keyed_ratings(rows: &[Row]) -> Result<Vec<(PlayerId, RuleSetId, Rating)>, QueryError> {
     let read = |row: &Row| {
         let [player, rule_set]: [String; 2] = [row.try_get(0)?, row.try_get(1)?];
-        let key = player.parse().ok().zip(rule_set.parse().ok());
+        let key = player.parse().ok().zip(RuleSetId::from_stored(&rule_set).ok());
         let rating = rating_of(row, 2)?;
         Ok(key.map(|(player, rule_set)| (player, rule_set, rating)))
     };

@@ -24,12 +24,12 @@ macro_rules! report_columns {
          floor(extract(epoch from coalesce(created_at, started_at)) * 1000)::bigint, \
          floor(extract(epoch from ended_at) * 1000)::bigint, coalesce(duration_seconds, 1)::bigint, \
          winner_id, battle_result::text, end_reason::text, coalesce(metadata, '{}')::text, \
-         metadata ->> 'endReason'"
+         metadata ->> 'endReason', metadata ->> 'game'"
     };
 }
 
 /// Number of those columns.
-const COLUMNS: usize = 14;
+const COLUMNS: usize = 15;
 
 fn report_from_row(row: &Row) -> Result<Report, QueryError> {
     let text = |column| Ok::<String, QueryError>(row.try_get(column)?);
@@ -47,6 +47,7 @@ fn report_from_row(row: &Row) -> Result<Report, QueryError> {
         winner,
         end: ended.map(|at| ReportEndTime { at: wall(at), seconds }),
         id: text(0)?,
+        game: row.try_get::<_, Option<&str>>(14)?.and_then(|game| game.parse().ok()),
         sides,
         seats: Vec::new(),
         started: time(5)?,

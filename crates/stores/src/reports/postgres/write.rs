@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use serde_json::json;
 use serverv2_machine::{
-    MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Score, Seats,
+    MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, ReportsView, Score,
+    Seats,
 };
 use serverv2_raft::Cluster;
 
@@ -72,7 +73,9 @@ pub(super) async fn open(
     let mut tx = pool.begin().await?;
     let mut opened = without_erased(&mut tx, row).await?;
     opened.end = None;
-    let report = Report::from_row(&opened, &ReportDetails::default());
+    let details = cluster.read(|_, records| ReportsView::new(records).details(row.id())).value;
+    let details = ReportDetails { rule_set: details.rule_set, ..ReportDetails::default() };
+    let report = Report::from_row(&opened, &details);
     lost::restore(&mut tx, cluster, row.players.as_slice()).await?;
     ensure_players(&mut tx, &report, "update set last_login_at = now()").await?;
     let [a, b] = &report.sides;
@@ -222,6 +225,9 @@ fn metadata(row: &ReportRow, report: &Report, why: Option<&str>, error: Option<&
     }
     if let Some(reason) = true_reason {
         metadata["endReason"] = reason.as_str().into();
+    }
+    if let Some(game) = &report.game {
+        metadata["game"] = game.as_str().into();
     }
     if *row.is_unlisted {
         metadata["isUnlisted"] = true.into();
