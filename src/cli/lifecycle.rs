@@ -3,26 +3,23 @@
 //! `recover` works offline. The data directory's lock prevents it from running while a node uses the directory.
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::print_error;
 use serverv2_node::control::client::ControlError;
-use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState, UploadProgress};
+use serverv2_node::control::{FindPackRequest, FoundPack, LevelsState};
+use serverv2_node::deploy::Request;
 use serverv2_raft::DataDirStatus;
-use tokio::time::{Instant, sleep, timeout_at};
 
 use super::BAD_SETTINGS;
 use super::args::switch;
 use super::confirm::{ask, yes_flag};
+use super::deploy::link::{Failure, Link};
+use super::deploy::packs::upload_found;
 use super::operate::{self, Target, failed, print_success};
-use super::progress::Progress;
 
 const PACK: &str = "PACK";
 const LOSE_THE_OTHERS: &str = "LOSE_THE_OTHERS";
-/// Interval at which the progress of an upload is requested.
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the `serverv2 cluster` subcommands defined in this module.
 pub(super) fn cluster_commands() -> [Command; 4] {
@@ -49,10 +46,10 @@ pub(super) fn cluster_commands() -> [Command; 4] {
         )),
         operate::with_target(
             Command::new("activate-pack")
-                .about("Use this pack for new battles: a data pack must be loaded on all nodes, scripted rules on one")
+                .about("Deploy a pack from the node's PACKS_DIR as the default game: a data pack must be loaded on all nodes")
                 .arg(pack),
-),
-super::engines::command(),
+        ),
+        super::engines::command(),
     ]
 }
 
@@ -101,51 +98,24 @@ async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError
     Ok(())
 }
 
+/// Deploys a pack that the node finds by its name.
 async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
-    let pack = flags.get_one::<String>(PACK).cloned().unwrap_or_default();
+    let request = FindPackRequest { name: flags.get_one(PACK).cloned().unwrap_or_default() };
     let mut node = target.node().await?;
-    let (request, pid) = (ActivatePackRequest { pack }, node.pid());
-    let active: ActivePack = tokio::select! {
-        active = node.request(Method::POST, "/v1/packs/activate", &request, Duration::MAX) => active?,
-        error = follow_upload(target, flags, pid) => return Err(error),
-    };
-    print_success(
-        flags,
-        &format!("new battles use {}; running battles keep their pack", active.pack),
-    );
-    if let Some(warning) = active.warning {
-        print_error(&format!("warning: {warning}"));
+    let FoundPack { game, pack, dir } =
+        node.request(Method::POST, "/v1/packs/find", &request, target.timeout).await?;
+    let (link, failed) =
+        (Link::local(target, flags), |it: Failure| ControlError::Failed(it.message));
+    if let Some(dir) = dir {
+        upload_found(&link, &dir, &pack).await.map_err(failed)?;
+    }
+    let warning: Option<String> =
+        link.call(Request::Activate(game, pack.clone())).await.map_err(failed)?;
+    print_success(flags, &format!("new battles use {pack}; running battles keep their pack"));
+    if let Some(warning) = warning {
+        link.warn(&warning);
     }
     Ok(())
-}
-
-/// Shows the progress of the node's upload. Returns once there has been none for as long as the timeout.
-async fn follow_upload(target: &Target, flags: &ArgMatches, pid: Option<i32>) -> ControlError {
-    let progress = (!operate::is_json(flags)).then(|| Progress::with_lines("upload"));
-    let (mut last, mut deadline) = (None, Instant::now() + target.timeout);
-    let poll = async || {
-        sleep(PROGRESS_INTERVAL).await;
-        let mut node = target.node().await.ok()?;
-        node.request(Method::GET, "/v1/packs/upload", &(), target.timeout).await.ok()?
-    };
-    while let Ok(now) = timeout_at(deadline, poll()).await {
-        let Some(UploadProgress { done, total }) = now else { continue };
-        if std::mem::replace(&mut last, now) != now {
-            deadline = Instant::now() + target.timeout;
-        }
-        if let Some(progress) = progress.as_ref().filter(|_| done > 0) {
-            progress.update(done, Some(total));
-        }
-    }
-    match last {
-        Some(UploadProgress { done, total }) if done < total => ControlError::Failed(format!(
-            "the upload stopped at {} % and made no progress for {} s. Check `serverv2 cluster status`, then repeat \
-             the command, which resumes the upload",
-            done * 100 / total,
-            target.timeout.as_secs()
-        )),
-        _ => ControlError::Timeout(target.timeout, pid),
-    }
 }
 
 fn recover(flags: &ArgMatches) -> ExitCode {

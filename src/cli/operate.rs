@@ -31,7 +31,7 @@ use super::{CONFIG, FAILED, any_node, reject_settings};
 pub(super) const DATA_DIR: &str = "DATA_DIR";
 /// Data directory of a server installed from a package.
 const INSTALLED_DATA_DIR: &str = "/var/lib/serverv2";
-const TIMEOUT: &str = "TIMEOUT";
+pub(super) const TIMEOUT: &str = "TIMEOUT";
 const JSON: &str = "JSON";
 /// Commands that concern one node rather than its cluster.
 const NODE_COMMANDS: [&str; 2] = ["drain", "ready"];
@@ -278,7 +278,19 @@ pub(super) fn settings(
 pub(super) fn command(
     name: &str,
     flags: &ArgMatches,
-    run: impl AsyncFnOnce(&Target, &ArgMatches) -> Result<(), ControlError>,
+    command: impl AsyncFnOnce(&Target, &ArgMatches) -> Result<(), ControlError>,
+) -> ExitCode {
+    run(name, flags, async |target: &Target| match command(target, flags).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => failed(name, flags, &error),
+    })
+}
+
+/// Like [`command`], for one that prints its own error and chooses its exit code.
+pub(super) fn run(
+    name: &str,
+    flags: &ArgMatches,
+    command: impl AsyncFnOnce(&Target) -> ExitCode,
 ) -> ExitCode {
     let (dir, is_explicit) = match resolve_data_dir(flags) {
         Ok(resolved) => resolved,
@@ -298,10 +310,7 @@ pub(super) fn command(
         found: OnceCell::new(),
         timeout,
     };
-    match runtime.block_on(run(&target, flags)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => fail(&error),
-    }
+    runtime.block_on(command(&target))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 const INITIAL_DELAY: Duration = Duration::from_millis(500);
 /// Interval between the lines that replace redraws without a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(2);
+const BAR_WIDTH: usize = 20;
 const MIB: f64 = 1_048_576.0;
 
 /// Progress indicator for a command that transfers bytes.
@@ -58,10 +59,8 @@ impl Progress {
             >= REDRAW_INTERVAL;
         if is_due && self.started.elapsed() >= INITIAL_DELAY {
             *last_drawn = Some(Instant::now());
-            print_styled(
-                &format!("\r{}\u{1b}[K", line(self.label, done, total, self.started.elapsed())),
-                true,
-            );
+            let line = line(self.label, done, total, self.started.elapsed());
+            print_styled(&format!("\r{}{line}\u{1b}[K", bar(done, total)), true);
         }
     }
 }
@@ -89,6 +88,12 @@ impl Drop for Progress {
             print_styled("\r\u{1b}[K", true);
         }
     }
+}
+
+fn bar(done: u64, total: Option<u64>) -> String {
+    let Some(total) = total.filter(|total| *total > 0) else { return String::new() };
+    let filled = "#".repeat((done.min(total) * BAR_WIDTH as u64 / total) as usize);
+    format!("[{filled:-<BAR_WIDTH$}] ")
 }
 
 fn line(label: &str, done: u64, total: Option<u64>, elapsed: Duration) -> String {
@@ -121,5 +126,6 @@ mod tests {
         assert_eq!(render(25, Some(100 << 20)), "restore: 25 % of 100 MiB, 30 s left");
         assert_eq!(render(100, Some(100 << 20)), "restore: 100 % of 100 MiB, 0 s left");
         assert_eq!(render(25, None), "restore: 25 MiB, 2 MiB/s");
+        assert_eq!([bar(1, Some(4)), bar(1, None)], ["[#####---------------] ", ""]);
     }
 }

@@ -25,6 +25,7 @@ const ERROR_CODE_PATHS: &[&str] = &[
     "crates/battle/src/arcadia/team.rs",
     "crates/node/src/pages/console.rs",
     "crates/node/src/control",
+    "crates/node/src/deploy",
     "crates/gateway/src/socketio",
     "crates/gateway/src/sockets/errors.rs",
     "crates/node/src/operator",

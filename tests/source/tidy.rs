@@ -176,13 +176,14 @@ fn only_code_for_two_players_names_a_seat() {
 #[test]
 fn every_route_has_an_openapi_description() {
     // Documented routes are added with `.routes(routes!(…))`. These are exempt: the API documents themselves, the
-    // responses of a starting node at some of the same paths, the control socket, and the web pages with the routes
-    // that they call.
+    // responses of a starting node at some of the same paths, the control socket, the route of `serverv2 deploy`,
+    // and the web pages with the routes that they call.
     let exempt = [
         "crates/node/src/rest/docs.rs",
         "crates/node/src/rest/starting.rs",
         "crates/node/src/control/routes.rs",
         "crates/node/src/control/starting.rs",
+        "crates/node/src/deploy/route.rs",
         "crates/node/src/operator.rs",
         "crates/node/src/operator/console_tokens.rs",
         "crates/node/src/operator/erasures.rs",

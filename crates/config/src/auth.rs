@@ -76,6 +76,8 @@ pub struct AuthSettings {
     pub is_external_login_only: bool,
     /// The current and the previous secret with which the studio's backend manages battles.
     pub backend_secrets: [Option<Secret>; 2],
+    /// The current and the previous secret with which `serverv2 deploy` deploys games.
+    pub deploy_secrets: [Option<Secret>; 2],
     /// Time without a visit after which a guest is deleted, in milliseconds; `None` to keep all guests.
     pub guest_expiry_ms: Option<u64>,
     /// Email addresses of admins, in lower case.

@@ -94,6 +94,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     let (auth, replace) = (&settings.auth, format!("replace it with the output of {GENERATE}"));
     let [login, previous_login] = &auth.external_login_secrets;
     let [backend, previous_backend] = &auth.backend_secrets;
+    let [deploy, previous_deploy] = &auth.deploy_secrets;
     let secrets = [
         ("JWT_SECRET_PREVIOUS", &auth.previous_secret),
         ("CLUSTER_SECRET", &settings.cluster_secret),
@@ -101,6 +102,8 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
         ("EXTERNAL_LOGIN_SECRET_PREVIOUS", previous_login),
         ("BACKEND_SECRET", backend),
         ("BACKEND_SECRET_PREVIOUS", previous_backend),
+        ("DEPLOY_SECRET", deploy),
+        ("DEPLOY_SECRET_PREVIOUS", previous_deploy),
     ];
     let warning = |(name, secret): (&str, &Option<Secret>)| {
         let why = weakness(secret.as_ref()?)?;

@@ -61,6 +61,12 @@ pub const SECRET_FILES: &[SecretFile] = &[
         "BACKEND_SECRET_PREVIOUS_FILE",
         "backend-secret-previous-file",
     ),
+    file_variant("DEPLOY_SECRET", "DEPLOY_SECRET_FILE", "deploy-secret-file"),
+    file_variant(
+        "DEPLOY_SECRET_PREVIOUS",
+        "DEPLOY_SECRET_PREVIOUS_FILE",
+        "deploy-secret-previous-file",
+    ),
     file_variant("DATABASE_URL", "DATABASE_URL_FILE", "database-url-file"),
     file_variant("SUPABASE_DB_URL", "SUPABASE_DB_URL_FILE", "supabase-db-url-file"),
     file_variant("REDIS_URL", "REDIS_URL_FILE", "redis-url-file"),

@@ -179,7 +179,7 @@ fn run_refuses_a_guessable_signing_secret_and_warns_of_other_ones() {
     let text = load_error(Mode::Run, &[("JWT_SECRET", weak)], &SECRETS, None);
     assert!(text.contains("set JWT_SECRET_PREVIOUS to the old") && !text.contains(weak), "{text}");
     assert!(load_with(Mode::Dev, &[("JWT_SECRET", weak)], &[], None).is_ok());
-    for name in ["JWT_SECRET_PREVIOUS", "CLUSTER_SECRET", "BACKEND_SECRET"] {
+    for name in ["JWT_SECRET_PREVIOUS", "CLUSTER_SECRET", "BACKEND_SECRET", "DEPLOY_SECRET"] {
         let flags = [(name, &*weak.repeat(2))];
         let warnings = load_with(Mode::Run, &flags, &SECRETS, None).unwrap().warnings;
         assert!(warnings[0].starts_with(&format!("{name} can be guessed")), "{warnings:?}");

@@ -44,9 +44,7 @@ mod starting;
 
 pub use engines::{EngineUse, EnginesPage, EnginesRequest};
 pub use find::running_below;
-pub use lifecycle::{ActivatePackRequest, ActivePack, LevelsState};
-
-pub use crate::packs::UploadProgress;
+pub use lifecycle::{FindPackRequest, FoundPack, LevelsState};
 pub use routes::{
     ClusterState, ConsoleLogin, ConsoleTokenRequest, MembershipChangeRequest, NodeState,
     issue_console_login, router,

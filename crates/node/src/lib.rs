@@ -4,6 +4,7 @@
 pub mod app;
 pub mod balance;
 pub mod control;
+pub mod deploy;
 pub mod dev;
 mod export;
 pub mod history;

@@ -1,6 +1,8 @@
-// A rolling restart refuses no request behind any proxy configuration of docs/deploy.md. Only addresses are changed.
+// Games are deployed, and a rolling restart refuses no request, behind each proxy configuration of docs/deploy.md. Only
+// addresses are changed.
 
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { join } from 'node:path'
@@ -9,7 +11,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 
 import { startBalancer, startProxy } from '../balancer.mjs'
 import { closeAll, Guest } from '../player.mjs'
-import { freePorts, temporary } from '../programs.mjs'
+import { freePorts, run, temporary } from '../programs.mjs'
+import { MIB, withAssets } from '../rules/assets.mjs'
 import { PATIENT, startCluster } from '../server.mjs'
 import { eventually } from '../wait.mjs'
 import { blocks, replace, section } from './manual.mjs'
@@ -119,6 +122,18 @@ for (const [name, start] of Object.entries(PROXIES)) {
     const proxy = await start(cluster.nodes)
     t.after(proxy.stop)
     await pollAndUpgrade(t, proxy.url)
+  })
+
+  test(`a game with large assets is deployed through ${name}`, async t => {
+    const env = { DEPLOY_SECRET: randomBytes(16).toString('hex') }
+    const cluster = await startCluster({ ...PATIENT, ...env, PLAY_PAGE: 'true' })
+    t.after(cluster.stop)
+    const proxy = await start(cluster.nodes)
+    t.after(proxy.stop)
+    const film = randomBytes(3 * MIB)
+    const { stdout } = await run(process.env.SERVERV2_BIN, ['deploy', withAssets({ 'art/film.webm': film }), '--url', proxy.url], { env })
+    const url = `${proxy.url}/web/packs/${/@(\w+)/.exec(stdout)[1]}/assets/film.webm`
+    await eventually('the film', async () => film.equals(Buffer.from(await (await fetch(url)).arrayBuffer())))
   })
 
   test(`a rolling restart behind ${name} refuses no request`, async t => {

@@ -16,11 +16,10 @@ export function withAssets(files, dir = lettersPack(), assets = 'art') {
   return writeFiles({ 'pack.json': manifest, 'look.js': 'export default () => "letters"', ...files }, dir)
 }
 
-/** Activates the pack in a node's directory. Returns its digest, and the bytes that were uploaded. @param {Node} node */
+/** Deploys the pack in a node's directory. Returns its digest, and the bytes that were uploaded. @param {Node} node */
 export async function deploy(node) {
-  const digest = /@(\w+)/.exec(await node.cli('cluster', 'activate-pack', 'letters'))[1]
-  const [, bytes] = await node.logged(new RegExp(`stored the rules in the Raft log.*${digest}.*bytes\\W+(\\d+)`))
-  return { digest, uploaded: Number(bytes) }
+  const { games, uploadedBytes } = await node.operate('deploy', node.env.PACKS_DIR)
+  return { digest: games[0].to.split('@')[1], uploaded: uploadedBytes }
 }
 
 /** Returns a process's private memory. @param {number | string} pid */

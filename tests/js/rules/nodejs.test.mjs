@@ -1,7 +1,7 @@
 // Rules that run in an installed Node.js: deploying them, and what happens when that Node is missing or has changed.
 
 import assert from 'node:assert/strict'
-import { appendFileSync, chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
 
@@ -10,19 +10,9 @@ import { children, launch, run, temporary } from '../programs.mjs'
 import { devNode, OWN_ENGINE, serverv2, startCluster, writeFiles } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
 import { invite, lettersPack, meet, rest, STEADY, Writer, writers } from './letters.mjs'
+import { installNode, OTHER_RESULTS } from './nodejs.mjs'
 
 afterEach(closeAll)
-
-/** With this flag, V8 has a built-in that it otherwise lacks, as another version would. */
-const OTHER_RESULTS = '--expose-gc'
-
-/** Writes an executable that stands for an installed Node. @param {string} path @param {string} [flags] */
-function installNode(path, flags = '') {
-  const identity = JSON.stringify([path, process.version])
-  writeFileSync(path, `#!/bin/sh\n[ "$1" = -p ] && echo '${identity}' && exit\nexec '${process.execPath}' ${flags} "$@"\n`)
-  chmodSync(path, 0o755)
-  return path
-}
 
 /** Returns the output of a command that fails. @param {Promise<unknown>} command */
 const failure = command => command.then(() => assert.fail('it succeeded'), ({ stdout, stderr }) => stdout + stderr)

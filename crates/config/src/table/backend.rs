@@ -1,4 +1,4 @@
-//! The settings that connect the server to a studio's own backend: webhooks, its login and its routes.
+//! The settings that connect the server to a studio's own backend: webhooks, its login, its routes and deployments.
 
 use crate::setting::SettingDefault::{Always, Unset};
 use crate::setting::{Setting, SettingKind, revealed, row, secret, text};
@@ -73,5 +73,19 @@ pub(super) const ROWS: &[Setting] = &[
             secret(LOGIN_KEY, |s, v| login_key(v).map(|v| s.auth.backend_secrets[1] = Some(v))),
             "A second secret that those routes accept, for rotating BACKEND_SECRET.")
             .shared(|s| revealed(s.auth.backend_secrets[1].as_ref()))
+    },
+    Setting {
+        secret: true,
+        ..row("DEPLOY_SECRET", "deploy-secret", BACKEND, Unset("none: the route does not exist"),
+            secret(LOGIN_KEY, |s, v| login_key(v).map(|v| s.auth.deploy_secrets[0] = Some(v))),
+            "Lets `serverv2 deploy` and `serverv2 games` change the games from another host. Its holder can run code on the nodes.")
+            .shared(|s| revealed(s.auth.deploy_secrets[0].as_ref()))
+    },
+    Setting {
+        secret: true,
+        ..row("DEPLOY_SECRET_PREVIOUS", "deploy-secret-previous", BACKEND, Unset("none"),
+            secret(LOGIN_KEY, |s, v| login_key(v).map(|v| s.auth.deploy_secrets[1] = Some(v))),
+            "A second secret that those commands may send, for rotating DEPLOY_SECRET.")
+            .shared(|s| revealed(s.auth.deploy_secrets[1].as_ref()))
     },
 ];

@@ -113,6 +113,8 @@ fn meaning(mut settings: Settings) -> String {
         &auth.external_login_secrets[1],
         &auth.backend_secrets[0],
         &auth.backend_secrets[1],
+        &auth.deploy_secrets[0],
+        &auth.deploy_secrets[1],
         &webhooks.url,
         &webhooks.secret,
         &webhooks.previous_secret,

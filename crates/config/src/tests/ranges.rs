@@ -69,7 +69,9 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
             "EXTERNAL_LOGIN_SECRET"
             | "EXTERNAL_LOGIN_SECRET_PREVIOUS"
             | "BACKEND_SECRET"
-            | "BACKEND_SECRET_PREVIOUS",
+            | "BACKEND_SECRET_PREVIOUS"
+            | "DEPLOY_SECRET"
+            | "DEPLOY_SECRET_PREVIOUS",
             _,
         ) => {
             return vec!["x".repeat(32)];

@@ -32,6 +32,9 @@ pub const PLAYER_CODES_PER_HOUR: u32 = 20;
 /// Maximum number of lookups of one player in a minute. It is high because anyone can look up any player, and a client
 /// whose lookup fails replaces its account with a new guest.
 pub const LOOKUPS_PER_MINUTE: u32 = 600;
+/// Maximum number of wrong values of `DEPLOY_SECRET` from one IP address in a minute. After that, the right one is
+/// refused too.
+const DEPLOY_GUESSES_PER_MINUTE: u32 = 10;
 
 /// This process's rate limiters.
 pub struct RateLimits {
@@ -45,6 +48,7 @@ pub struct RateLimits {
     pub(crate) player_email: WindowLimiter<(IpAddr, PlayerId)>,
     pub(crate) lookups: WindowLimiter<(IpAddr, PlayerId)>,
     pub(crate) codes: WindowLimiter<(IpAddr, PlayerId)>,
+    pub(crate) deploy_guesses: WindowLimiter<IpAddr>,
     pub(crate) rejected: AtomicU64,
 }
 
@@ -66,6 +70,7 @@ impl RateLimits {
             player_email: WindowLimiter::new(only_if(email, PLAYER_EMAIL_PER_MINUTE), MINUTE),
             lookups: WindowLimiter::new(only_if(auth, LOOKUPS_PER_MINUTE), MINUTE),
             codes: WindowLimiter::new(only_if(codes, PLAYER_CODES_PER_HOUR), HOUR),
+            deploy_guesses: WindowLimiter::new(DEPLOY_GUESSES_PER_MINUTE, MINUTE),
             rejected: AtomicU64::new(0),
         }
     }

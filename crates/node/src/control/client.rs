@@ -148,25 +148,37 @@ impl ControlClient {
         body: &impl Serialize,
         time_limit: Duration,
     ) -> Result<T, ControlError> {
+        let body = serde_json::to_vec(body).map_err(|error| connection_error(&error))?;
+        let answer = self.send(method, path, body.into(), time_limit).await?;
+        serde_json::from_slice(&answer).map_err(|error| connection_error(&error))
+    }
+
+    /// Like [`Self::request`], for a request and a response that are not JSON.
+    pub async fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+        time_limit: Duration,
+    ) -> Result<Bytes, ControlError> {
         let pid = self.pid;
         let exchange = self.exchange(method, path, body);
         timeout(time_limit, exchange).await.map_err(|_| ControlError::Timeout(time_limit, pid))?
     }
 
-    async fn exchange<T: DeserializeOwned>(
+    async fn exchange(
         &mut self,
         method: Method,
         path: &str,
-        body: &impl Serialize,
-    ) -> Result<T, ControlError> {
-        let body = serde_json::to_vec(body).map_err(|error| connection_error(&error))?;
+        body: Bytes,
+    ) -> Result<Bytes, ControlError> {
         let request = Request::builder()
             .method(method)
             .uri(path)
             .header(HOST, "node")
             .header(CONTENT_TYPE, "application/json")
             .header(OPERATOR_HEADER, operator())
-            .body(Full::new(Bytes::from(body)))
+            .body(Full::new(body))
             .map_err(|error| connection_error(&error))?;
         self.sender.ready().await.map_err(|error| connection_error(&error))?;
         let response =
@@ -174,8 +186,7 @@ impl ControlClient {
         if !response.status().is_success() {
             return Err(error_from_response(response).await);
         }
-        serde_json::from_slice(&read(response.into_body()).await?)
-            .map_err(|error| connection_error(&error))
+        read(response.into_body()).await
     }
 
     /// Downloads a file and writes it to `to` as it arrives. `time_limit` applies to the response head and to each

@@ -1,7 +1,7 @@
-//! Control socket routes for backups, upgrades and pack activation.
+//! Control socket routes for backups and upgrades, and the search for a pack to activate.
 
-use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::State;
@@ -10,22 +10,17 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use futures::stream;
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_config::Secret;
 use serverv2_gateway::health::backups;
-use serverv2_machine::DEFAULTS_LEVEL;
-use serverv2_machine::{PackRef, PacksView, Rejection};
-use serverv2_raft::{BackupError, ProposeError, UpgradeError};
+use serverv2_machine::{DEFAULTS_LEVEL, GameId, PackRef, PacksView};
+use serverv2_raft::BackupError;
 use serverv2_stores::credentials::generated_secret;
 
 use super::space;
 use crate::app::App;
 use crate::operator::{Operator, OperatorError};
-use crate::packs::{self, UploadProgress};
-
-/// Time for which an activation waits for the database.
-const DATABASE_CHECK_TIMEOUT: Duration = Duration::from_secs(4);
+use crate::packs;
 
 /// Streams a backup file. The client detects a truncated body when it verifies the file.
 pub(super) async fn backup(
@@ -105,7 +100,8 @@ pub(super) async fn upgrade(
         );
         OperatorError::new("PACK_UNUSABLE", text)
     })?;
-    app.cluster.upgrade().await.map_err(|error| upgrade_rejection(&error))?;
+    app.cluster.upgrade().await?;
+    packs::games::adopt(&app).await;
     let levels = levels_state(&app);
     by.record(&app, &format!("the feature level is {}", levels.in_force));
     Ok(Json(levels))
@@ -114,84 +110,53 @@ pub(super) async fn upgrade(
 /// Looks for the mistakes in the active rules that only a cluster below [`DEFAULTS_LEVEL`] lets pass.
 async fn check_active_pack(app: &App) -> Result<(), String> {
     let active = app.cluster.read(|machine, _| {
-        machine.active_pack().filter(|_| machine.level() < DEFAULTS_LEVEL).cloned()
+        machine.game(None).ok().filter(|_| machine.level() < DEFAULTS_LEVEL).map(|it| it.pack)
     });
     let (engines, Some(pack)) = (app.engines.clone(), active.value) else { return Ok(()) };
     let checked = tokio::task::spawn_blocking(move || engines.check_stored(&pack)).await;
     checked.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
-/// Request to activate a pack, identified by its id or a prefix of its digest.
+/// Request for the pack that `cluster activate-pack` names.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ActivatePackRequest {
+pub struct FindPackRequest {
     /// The pack's id, or a prefix of its digest.
-    pub pack: String,
+    pub name: String,
 }
 
-/// The pack that new battles use.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ActivePack {
-    /// The pack's reference, formatted for display.
-    pub pack: String,
-    /// What the operator has to do about the database.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub warning: Option<String>,
+/// A pack that has passed this node's checks.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FoundPack {
+    /// The id in its directory. Packs with the same rules may have different ones.
+    pub game: Option<GameId>,
+    /// Its reference.
+    pub pack: PackRef,
+    /// The directory from which it has to be uploaded, if the cluster lacks it.
+    pub dir: Option<PathBuf>,
 }
 
-/// The progress of the upload that a running activation on this node has advanced last.
-pub(super) type SharedProgress = Arc<Mutex<Weak<Mutex<UploadProgress>>>>;
-
-pub(super) async fn upload_progress(
-    Extension(shared): Extension<SharedProgress>,
-) -> Json<Option<UploadProgress>> {
-    let progress = shared.lock().upgrade();
-    Json(progress.map(|progress| *progress.lock()))
-}
-
-pub(super) async fn activate(
+pub(super) async fn find_pack(
     State(app): State<Arc<App>>,
-    Extension(shared): Extension<SharedProgress>,
-    Extension(by): Extension<Operator>,
-    Json(request): Json<ActivatePackRequest>,
-) -> Result<Json<ActivePack>, OperatorError> {
-    let pack = match find_scripted_rules(&app, &request.pack).await? {
-        Some(rules) => {
-            let checked = packs::check_if_new(&app.cluster, &app.engines, &rules, true).await;
-            checked.map_err(|text| OperatorError::new("PACK_UNUSABLE", text))?;
-            let progress = Arc::new(Mutex::default());
-            let report = |now| {
-                *progress.lock() = now;
-                *shared.lock() = Arc::downgrade(&progress);
-            };
-            let stored = packs::store(&app, &rules, &report).await;
-            stored.map_err(|error| OperatorError::new("PACK_NOT_STORED", error.to_string()))?;
-            rules
-        }
-        None => {
-            let found = app.engines.find(&request.pack);
-            found.map_err(|text| OperatorError::new("PACK_UNKNOWN", text))?.clone()
-        }
+    Json(FindPackRequest { name }): Json<FindPackRequest>,
+) -> Result<Json<FoundPack>, OperatorError> {
+    let Some((game, pack)) = find_scripted_rules(&app, &name).await? else {
+        let found = app.engines.find(&name).map_err(|it| OperatorError::new("PACK_UNKNOWN", it))?;
+        return Ok(Json(FoundPack { game: None, pack: found.clone(), dir: None }));
     };
-    let warning = database_warning(&app).await;
-    app.cluster.activate_pack(pack.clone()).await.map_err(|error| upgrade_rejection(&error))?;
-    by.record(&app, &format!("{pack} was activated"));
-    Ok(Json(ActivePack { pack: pack.to_string(), warning }))
-}
-
-/// Checks the database. What it lacks does not prevent an activation, because reports wait in the cluster.
-async fn database_warning(app: &App) -> Option<String> {
-    let check = app.reports.database.as_ref()?.check_tables();
-    let Ok(Some(missing)) = tokio::time::timeout(DATABASE_CHECK_TIMEOUT, check).await else {
-        return Some("the database is not responding, so its tables were not checked".to_owned());
-    };
-    let advice = "the database lacks tables or privileges, so some reports or accounts cannot be stored. Run this as \
-                  the owner of its tables:";
-    (!missing.is_empty()).then(|| format!("{advice}\n{}", missing.join("\n")))
+    let local = app.engines.local(&pack).filter(|_| !packs::is_fully_stored(&app.cluster, &pack));
+    let checked = packs::check_if_new(&app.cluster, &app.engines, &pack, true).await;
+    checked.map_err(|text| OperatorError::new("PACK_UNUSABLE", text))?;
+    // The command has another working directory.
+    let dir = local.and_then(|it| std::path::absolute(it.dir).ok());
+    Ok(Json(FoundPack { game, pack, dir }))
 }
 
 /// Finds scripted rules by id or digest prefix: first by rescanning the packs directory, then among the packs stored in
 /// the Raft log.
-async fn find_scripted_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRef>, OperatorError> {
+async fn find_scripted_rules(
+    app: &Arc<App>,
+    name: &str,
+) -> Result<Option<(Option<GameId>, PackRef)>, OperatorError> {
     let (engines, dir) = (app.engines.clone(), app.settings.packs_dir.clone());
     let rescan = tokio::task::spawn_blocking(move || {
         dir.map_or_else(|| Ok(Default::default()), |dir| engines.rescan(&dir))
@@ -214,8 +179,8 @@ async fn find_scripted_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRe
         );
         return Err(OperatorError::new("PACK_UNKNOWN", text));
     }
-    if let Some((_, pack)) = found.pop() {
-        return Ok(Some(pack));
+    if let Some((id, pack)) = found.pop() {
+        return Ok(Some((Some(GameId::of_pack(&id)), pack)));
     }
     let stored = app.cluster.read(|_, records| PacksView::new(records).list()).value;
     let stored = stored.into_iter().filter(|stored| stored.complete).map(|stored| stored.pack);
@@ -224,25 +189,6 @@ async fn find_scripted_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRe
     let is_loaded = app.engines.find(name).is_ok_and(|it| !it.is_scripted() || is_match("", it));
     match broken.first() {
         Some(error) if stored.is_none() && !is_loaded => Err(unusable(error.to_string())),
-        _ => Ok(stored),
-    }
-}
-
-fn upgrade_rejection(error: &UpgradeError) -> OperatorError {
-    let text = error.to_string();
-    match error {
-        UpgradeError::MemberDown(_) => OperatorError::retryable("NODE_AWAY", text),
-        UpgradeError::OlderBuild { .. } => OperatorError::new("NODE_OLDER", text),
-        UpgradeError::EngineMissing(..) => OperatorError::new("NODE_LACKS_ENGINE", text),
-        UpgradeError::PackMissing(_) => OperatorError::new("NODE_LACKS_PACK", text),
-        UpgradeError::Propose(ProposeError::Rejected(Rejection::UnsupportedByNode)) => {
-            OperatorError::retryable("NOT_EVERYWHERE", text)
-        }
-        UpgradeError::Propose(ProposeError::Rejected(_) | ProposeError::TooLarge) => {
-            OperatorError::new("REFUSED", text)
-        }
-        UpgradeError::Propose(
-            ProposeError::Busy | ProposeError::Unknown | ProposeError::Stopped,
-        ) => OperatorError::retryable("CLUSTER_UNAVAILABLE", text),
+        _ => Ok(stored.map(|pack| (None, pack))),
     }
 }

@@ -54,9 +54,8 @@ pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
         .route("/v1/engines", post(super::engines::page))
         .route("/v1/levels", get(lifecycle::levels))
         .route("/v1/upgrade", post(lifecycle::upgrade))
-        .route("/v1/packs/activate", post(lifecycle::activate))
-        .route("/v1/packs/upload", get(lifecycle::upload_progress))
-        .layer(Extension(lifecycle::SharedProgress::default()))
+        .route("/v1/packs/find", post(lifecycle::find_pack))
+        .route("/v1/deploy", post(crate::deploy::answer))
         .with_state(app.clone());
     Router::new()
         .route("/v1/node", get(node))

@@ -21,7 +21,7 @@ pub struct OperatorError {
     pub code: String,
     /// Whether the same command may succeed later.
     #[serde(default)]
-    pub(crate) retryable: bool,
+    pub retryable: bool,
     /// HTTP status, if it is not the default 409 or 503.
     #[serde(skip)]
     status: Option<u16>,

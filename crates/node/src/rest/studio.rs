@@ -22,14 +22,19 @@ pub(super) fn check_secret(
         let text = format!("This route is disabled: set {setting}");
         return Err(ApiError::new(StatusCode::NOT_FOUND, text, disabled));
     }
-    // Compares hashes, so that the time does not depend on the secret's length either.
-    let given = Sha256::digest(guard::bearer(headers).unwrap_or_default());
-    let hashes = secrets.iter().flatten().map(|secret| Sha256::digest(secret.reveal()));
-    if hashes.filter(|hash| hash[..].ct_eq(&given[..]).into()).count() > 0 {
+    if has_secret(secrets, headers) {
         return Ok(());
     }
     let text = format!("Send {setting} as `Authorization: Bearer <secret>`");
     Err(ApiError::new(StatusCode::UNAUTHORIZED, text, "SECRET_INVALID"))
+}
+
+/// Returns whether a request's bearer token is one of these secrets, in constant time.
+pub(crate) fn has_secret(secrets: &[Option<Secret>; 2], headers: &HeaderMap) -> bool {
+    // Compares hashes, so that the time does not depend on the secret's length either.
+    let given = Sha256::digest(guard::bearer(headers).unwrap_or_default());
+    let hashes = secrets.iter().flatten().map(|secret| Sha256::digest(secret.reveal()));
+    hashes.filter(|hash| hash[..].ct_eq(&given[..]).into()).count() > 0
 }
 
 /// Checks an id of the studio's own. One that was not valid Unicode has been given U+FFFD, and could equal another.

@@ -70,8 +70,8 @@ pub fn service(app: &Arc<App>) -> Router {
 fn service_with(app: &Arc<App>, extra_routes: Router) -> Router {
     let has_workbench =
         app.settings.mode == Mode::Dev && workbench::rules_dir(&app.settings).is_some();
-    let routes =
-        rest::with_first_use(rest::router(app.clone(), play::routes(app), has_workbench), app);
+    let others = play::routes(app).merge(crate::deploy::route::routes(app));
+    let routes = rest::with_first_use(rest::router(app.clone(), others, has_workbench), app);
     let routes = app.gateway.wrap_routes(routes.merge(extra_routes));
     let routes = rest::with_exclusion(routes, app.readiness.clone());
     let service = rest::with_cors(rest::with_metrics(routes, app), &app.settings, Some(app));

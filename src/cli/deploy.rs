@@ -1,0 +1,125 @@
+//! `serverv2 deploy`: checks packs, uploads what a cluster lacks of them, and switches all of their games or none.
+
+pub(super) mod link;
+pub(super) mod packs;
+pub(super) mod plan;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::{Arg, ArgMatches, Command, value_parser};
+use serverv2_battle::engines::pack_dirs;
+use serverv2_node::deploy::Request;
+
+use self::link::{Exit, Failure, Link};
+use self::packs::Source;
+use self::plan::Plan;
+use super::args::switch;
+
+const DIR: &str = "DIR";
+const DEFAULT: &str = "DEFAULT";
+const ROLLBACK: &str = "ROLLBACK";
+/// The game of a cluster that has started without a pack.
+const STARTER: &str = "starter";
+
+/// Returns the `deploy` command.
+pub(super) fn command() -> Command {
+    let dirs =
+        Arg::new(DIR).value_parser(value_parser!(PathBuf)).num_args(1..).required(true).help(
+            "A built pack, or a directory of packs. The id in each pack.json names its game.",
+        );
+    let default = Arg::new(DEFAULT)
+        .long("default")
+        .value_name("GAME")
+        .conflicts_with(ROLLBACK)
+        .help("Also make this the game of clients that name none.");
+    let rollback = switch(
+        ROLLBACK,
+        "rollback",
+        "Take every one of these games from the version in its directory back to the one before. Repeating this \
+         changes nothing more.",
+    );
+    let about = "Check games, upload what the cluster lacks, and switch all of them or none";
+    link::with_link(Command::new("deploy").about(about).args([
+        dirs,
+        default,
+        rollback,
+        plan::dry_run_flag(),
+    ]))
+}
+
+/// Runs the `deploy` command.
+pub(super) fn run(flags: &ArgMatches) -> ExitCode {
+    link::run("deploy", flags, async |link: &Link<'_>| deploy(link, flags).await)
+}
+
+async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
+    let mut sources = read(flags)?;
+    let mut plan = Plan::new(link).await?;
+    for source in &mut sources {
+        source.adapt(&plan.cluster.engines)?;
+    }
+    if flags.get_flag(ROLLBACK) {
+        for source in &sources {
+            plan.roll_back(source.game.as_str(), |it| *it == source.pack)?;
+        }
+        return plan.finish(link, flags, 0).await;
+    }
+    let is_change = |it: &&Source| plan.activate(it.game.clone(), it.pack.clone());
+    let changed: Vec<_> = sources.iter().filter(is_change).collect();
+    if let Some(game) = flags.get_one::<String>(DEFAULT) {
+        plan.make_default(game)?;
+    } else if let Some(first) = changed.first()
+        && has_only_placeholder(&plan)
+        && sources.iter().all(|it| it.game.as_str() != STARTER)
+    {
+        plan.make_default(first.game.as_str())?;
+        plan.retire(STARTER)?;
+    }
+
+    let (mut uploads, mut stored) = (Vec::new(), Vec::new());
+    for source in &sources {
+        match source.prepare(link).await? {
+            Some(upload) => uploads.push(upload),
+            None => stored.extend(changed.iter().find(|it| it.game == source.game).copied()),
+        }
+    }
+    let (bytes, loadable) = match plan::is_dry_run(flags) {
+        true => (uploads.iter().map(|(_, bytes)| bytes).sum(), stored),
+        false => (packs::upload_all(link, uploads).await?, changed),
+    };
+    for source in loadable {
+        link.call::<()>(Request::Load(source.pack.clone())).await?;
+    }
+    plan.finish(link, flags, bytes).await
+}
+
+/// Whether the cluster's only game is the built-in one, and nobody has played it.
+fn has_only_placeholder(plan: &Plan) -> bool {
+    let mut games = plan.offered();
+    let is_starter =
+        games.next().is_some_and(|it| it.id.as_str() == STARTER && !it.pack.is_scripted());
+    is_starter && games.next().is_none() && plan.cluster.is_unused
+}
+
+/// Reads the named packs, each of which must be another game.
+fn read(flags: &ArgMatches) -> Result<Vec<Source>, Failure> {
+    let mut sources: Vec<Source> = Vec::new();
+    for named in flags.get_many::<PathBuf>(DIR).into_iter().flatten() {
+        let dirs = pack_dirs(named).map_err(|error| Exit::Usage.because(error.to_string()))?;
+        if dirs.is_empty() {
+            let text = format!("{} has no pack.json, and no directory with one", named.display());
+            return Err(Exit::Usage.because(text));
+        }
+        for dir in dirs {
+            let source = Source::read(dir)?;
+            if let Some(other) = sources.iter().find(|it| it.game == source.game) {
+                let (one, other) = (other.dir.display(), source.dir.display());
+                let text = format!("{one} and {other} are both the game {}", source.game);
+                return Err(Exit::Usage.because(text));
+            }
+            sources.push(source);
+        }
+    }
+    Ok(sources)
+}
