@@ -1,8 +1,12 @@
 # Three nodes, a load balancer in front of them, and a Redis that other services can read.
 #
-#   printf 'JWT_SECRET=%s\nCLUSTER_SECRET=%s\nREDIS_PASSWORD=%s\n' $(openssl rand -hex 32) $(openssl rand -hex 32) \
-#     $(openssl rand -hex 32) | install -m 600 /dev/stdin .env
+#   for name in JWT_SECRET CLUSTER_SECRET REDIS_PASSWORD DEPLOY_SECRET; do echo "$name=$(openssl rand -hex 32)"; done |
+#     install -m 600 /dev/stdin .env
 #   docker compose up --detach --wait
+#   export $(grep ^DEPLOY_SECRET= .env)
+#   serverv2 deploy examples/words --url http://127.0.0.1:8102
+#
+# The last line deploys a game, which is then at http://127.0.0.1:8102/play/. Name the directory of your own instead.
 #
 # Players connect to port 8102. To store players in PostgreSQL, add `--profile database`, and set POSTGRES_PASSWORD=…
 # and DATABASE_URL=postgres://postgres:…@postgres/postgres?sslmode=disable in .env.
@@ -40,6 +44,11 @@ x-settings: &settings
   # Set only while JWT_SECRET is being rotated.
   JWT_SECRET_PREVIOUS: ${JWT_SECRET_PREVIOUS:-}
   CLUSTER_SECRET: ${CLUSTER_SECRET:?set it in .env, to 16 random characters or more}
+  # Lets `serverv2 deploy` add and update games. The nodes keep them in their volumes.
+  DEPLOY_SECRET: ${DEPLOY_SECRET:-}
+  # Set only while DEPLOY_SECRET is being rotated.
+  DEPLOY_SECRET_PREVIOUS: ${DEPLOY_SECRET_PREVIOUS:-}
+  PLAY_PAGE: ${PLAY_PAGE:-true}
   REDIS_URL: redis://:${REDIS_PASSWORD:?set it in .env, to letters and digits}@redis:6379
   DATABASE_URL: ${DATABASE_URL:-}
   # Port for the load balancer's agent checks, which report a node's spare capacity.

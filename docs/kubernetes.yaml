@@ -1,4 +1,4 @@
-# Three nodes on Kubernetes 1.28 or newer. docs/deploy.md explains how to create the Secret, check the status, upgrade
+# Three nodes on Kubernetes 1.28 or newer. docs/deploy.md explains how to create the Secret, deploy a game, upgrade
 # and scale. `make kubernetes-test` follows those steps with a real API server and scheduler.
 
 # Entry point for players, or for the ingress in front of the nodes.
@@ -109,6 +109,17 @@ spec:
             - name: CLUSTER_SECRET
               valueFrom:
                 secretKeyRef: { name: serverv2, key: CLUSTER_SECRET }
+            # Lets `serverv2 deploy` add and update games. The nodes keep them in their volumes.
+            - name: DEPLOY_SECRET
+              valueFrom:
+                secretKeyRef: { name: serverv2, key: DEPLOY_SECRET, optional: true }
+            # Set only while DEPLOY_SECRET is being rotated.
+            - name: DEPLOY_SECRET_PREVIOUS
+              valueFrom:
+                secretKeyRef: { name: serverv2, key: DEPLOY_SECRET_PREVIOUS, optional: true }
+            # Serves the games at /play/.
+            - name: PLAY_PAGE
+              value: "true"
             # The pod network of your ingress, such as 10.244.0.0/16. Its forwarded client addresses are trusted.
             - name: TRUST_PROXY
               value: ""

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 
+import { deployExample, playExample } from '../js/deploy/example.mjs'
 import { closeAll, fought, match, twoPlayers } from '../js/player.mjs'
 import { until } from '../js/wait.mjs'
 import { Containers } from './containers.mjs'
@@ -98,6 +99,12 @@ test('a node that is stopped goes in order', async () => {
   await battleOver(async () => assert.equal(await stage.stop('game2'), 0, 'exit code'))
   await stage.start('game2')
   await until('its return', async () => (await ready()) === 3)
+})
+
+test('the example game of the manual is deployed and played through the balancer', async () => {
+  // Without containers, the balancer is not on loopback.
+  await deployExample('Containers', stage.url, process.env.DEPLOY_SECRET, ...(kind === Processes ? ['--allow-http'] : []))
+  await playExample(stage.url)
 })
 
 test('the balancer keeps its nodes although no DNS server answers', async () => {

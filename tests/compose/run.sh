@@ -20,6 +20,7 @@ bash tests/setup/debian.sh docker-compose ip:iproute2
 work=$(mktemp -d)
 export COMPOSE_PROJECT_NAME="serverv2-test-$$" SERVERV2_IMAGE=serverv2:test HAPROXY_IMAGE=haproxy:test REDIS_IMAGE=redis:test CLUSTER_NETWORK=10.78.0
 export JWT_SECRET=a-secret-for-tokens-of-tests CLUSTER_SECRET=a-secret-of-the-nodes REDIS_PASSWORD=letters4AND5digits
+export DEPLOY_SECRET=a-secret-for-the-deployments-of-tests
 # Containers of a test have a machine of two cores to share.
 export NODE_CPUS=1 NODE_FILES=4096 BALANCER_FILES=4096 PORT=8102
 

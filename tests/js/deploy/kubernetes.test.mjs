@@ -12,6 +12,7 @@ import { run as runProgram } from '../programs.mjs'
 import { createGuest, PATIENT, startCluster } from '../server.mjs'
 import { eventually } from '../wait.mjs'
 import { NAMESPACE, startControlPlane } from './control-plane.mjs'
+import { deployExample, playExample } from './example.mjs'
 import { Kubelet } from './kubelet.mjs'
 import { blocks, doc, replace } from './manual.mjs'
 import { pollAndUpgrade } from './polling.mjs'
@@ -195,6 +196,14 @@ async function install(t) {
   await settled([1, 2, 3])
   return { kubelet, run, started, settled }
 }
+
+test('the example game is deployed through one pod, and played on the others', { timeout: 600_000 }, async t => {
+  const { kubelet } = await install(t)
+  const exported = /^export DEPLOY_SECRET=.*/m.exec(blocks('Kubernetes')[1])[0]
+  const { stdout: secret } = await plane.shell(`${exported}; printf %s "$DEPLOY_SECRET"`)
+  await deployExample('Kubernetes', kubelet.url('serverv2-1'), secret)
+  await playExample(kubelet.url('serverv2-2'), kubelet.url('serverv2-3'))
+})
 
 test('the cluster grows to five nodes and shrinks again', { timeout: 600_000 }, async t => {
   const { kubelet, run, started, settled } = await install(t)
