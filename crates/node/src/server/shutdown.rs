@@ -1,7 +1,7 @@
 //! Process shutdown: graceful on a signal or, for a child process, when its parent exits; forced if that takes too
 //! long.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serverv2_config::Settings;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -12,11 +12,14 @@ use tracing::{info, warn};
 pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Minimum time left for shutdown after clients have been drained, however long the settings allow the drain to take.
 const POST_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a repeated SIGINT counts as the same one. A terminal sends Ctrl-C to npm too, which passes it on.
+const INTERRUPT_REPEAT: Duration = Duration::from_millis(500);
 
 /// Listens for SIGTERM and SIGINT from its creation on.
 pub struct StopSignal {
     terminate: Signal,
     interrupt: Signal,
+    interrupted_at: Option<Instant>,
     input_closed: Option<oneshot::Receiver<()>>,
 }
 
@@ -26,6 +29,7 @@ impl StopSignal {
         Ok(Self {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
+            interrupted_at: None,
             input_closed: None,
         })
     }
@@ -47,7 +51,7 @@ impl StopSignal {
     pub async fn next(&mut self) {
         let name = tokio::select! {
             _ = self.terminate.recv() => "SIGTERM",
-            _ = self.interrupt.recv() => "SIGINT",
+            () = interrupted(&mut self.interrupt, &mut self.interrupted_at) => "SIGINT",
             () = closed(&mut self.input_closed) => "end of input",
         };
         info!(signal = name, "received a stop signal");
@@ -73,6 +77,17 @@ pub fn ignore_stop_signals() -> std::io::Result<()> {
     let _context = runtime.enter();
     // Tokio never uninstalls a signal handler, even after the listener and the runtime are dropped.
     StopSignal::listen().map(drop)
+}
+
+/// Completes at the next SIGINT that does not repeat the `last` one.
+async fn interrupted(interrupt: &mut Signal, last: &mut Option<Instant>) {
+    loop {
+        interrupt.recv().await;
+        if last.is_none_or(|at| at.elapsed() >= INTERRUPT_REPEAT) {
+            *last = Some(Instant::now());
+            return;
+        }
+    }
 }
 
 /// Completes when standard input closes, and never again after that.
