@@ -76,6 +76,9 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
     settings.warnings.extend(removed::log_target_warning(&settings.log_level));
     settings.warnings.extend(super::proxies::warning(&settings.auth.trusted_proxies));
     settings.merge_packs_dirs();
+    if mode == Mode::Dev && Path::new("pack.json").is_file() {
+        settings.packs_dir.get_or_insert_with(|| ".".into());
+    }
     defaults::adjust(&mut settings, &|name| given.contains(name));
     settings.warnings.extend(super::mail::warning(&settings.mail));
     settings.warnings.extend(super::guessable::warnings(&settings));

@@ -312,7 +312,7 @@ const CORE: &[Setting] = &[
         number("", 16, 16_384, |s, n| s.proposals_waiting_max = n as usize),
         "Maximum number of this node's requests waiting to be committed. Further requests are rejected as busy."),
 
-    row("PACKS_DIR", "packs-dir", GAME, Unset("only the built-in starter pack"),
+    row("PACKS_DIR", "packs-dir", GAME, Unset("only the built-in starter pack; for `dev`, the current directory if it is a pack"),
         text("a directory path", |s, v| {
             (!v.is_empty()).then(|| s.packs_dir = Some(PathBuf::from(v)))
         }),
