@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the server and packs it: `build.sh FOLDER` makes FOLDER/VERSION with a tarball, a Debian package, an image, a bill of
-# materials for each, and their sums. `make package` calls it. The same binary and commit give the same bytes.
+# Builds the server and packs it: `build.sh FOLDER` makes FOLDER/VERSION with a tarball, a Debian package, an image, the npm
+# packages, bills of materials, and their sums. `make package` calls it. The same binary and commit give the same bytes.
 #
 # PACKAGE_BINARY   a server that is built, to be packed in place of one that is built here
 # ARCH             x86_64 or aarch64, if it is not for this machine
@@ -15,8 +15,8 @@ cd "$(dirname "$0")/.."
 
 arch=${ARCH:-$(uname -m)}
 case $arch in
-    x86_64) machine=amd64 elf='X86-64' ;;
-    aarch64) machine=arm64 elf=AArch64 ;;
+    x86_64) machine=amd64 cpu=x64 elf='X86-64' ;;
+    aarch64) machine=arm64 cpu=arm64 elf=AArch64 ;;
     *) printf 'ARCH must be x86_64 or aarch64, and is %s\n' "$arch" >&2 && exit 2 ;;
 esac
 target=$arch-unknown-linux-gnu
@@ -110,15 +110,6 @@ tarball() {
     tar -C "$work" -c --sort=name --owner=0 --group=0 --numeric-owner --mode=go=rX,u+w --mtime="@$SOURCE_DATE_EPOCH" \
         --format=gnu "$name" | gzip --no-name >"$out/$name.tar.gz"
     bill "$name.tar.gz"
-}
-
-npm_packages() {
-    local dir
-    for dir in client boardgame-io; do
-        git -C "web/$dir" ls-files ':!types.mjs' | tar -C "web/$dir" -c --files-from=- --transform='s,^,package/,' \
-            --owner=0 --group=0 --numeric-owner --mode=644 --mtime="@$SOURCE_DATE_EPOCH" |
-            gzip --no-name >"$out/serverv2-$dir-$version.tgz"
-    done
 }
 
 debian() {
@@ -231,7 +222,8 @@ strip_to "$work/serverv2"
 manual
 python3 packaging/parts.py licences --target "$target" >"$work/THIRD-PARTY"
 tarball
-npm_packages
+bash packaging/npm.sh "$out" "$version" "$cpu" "$work/serverv2" "$work/THIRD-PARTY"
+bill "serverv2-linux-$cpu-$version.tgz"
 debian
 image
 (cd "$out" && rm -f SHA256SUMS && find . -maxdepth 1 -type f -printf '%P\n' | sort | xargs sha256sum >"$work/sums")

@@ -27,16 +27,19 @@ mod certs;
 mod cluster;
 mod confirm;
 mod console;
+mod deploy;
 mod dev_cluster;
 mod drain;
 mod engines;
 mod erasure;
 mod export;
 mod files;
+mod games;
 mod inspect;
 mod league;
 mod lifecycle;
 mod messages;
+mod npm;
 mod operate;
 mod personal;
 mod player;
@@ -159,6 +162,8 @@ fn run(matches: &ArgMatches) -> ExitCode {
         Some(("ready", flags)) => operate::command("ready", flags, ready::ready),
         Some(("backup", flags)) => operate::command("backup", flags, backup::backup),
         Some(("restore", flags)) => backup::restore(flags),
+        Some(("deploy", flags)) => deploy::run(flags),
+        Some(("games", flags)) => games::run(flags),
         Some(("rules", flags)) => rules::run(flags),
         _ => unreachable!("a subcommand is required, and all are handled"),
     }
@@ -198,6 +203,8 @@ fn command() -> Command {
         .subcommand(erasure::command())
         .subcommand(webhook::command())
         .subcommand(rules::command())
+        .subcommand(deploy::command())
+        .subcommand(games::command())
         .subcommand(operate::with_target(console::command()))
         .subcommand(operate::with_target(drain::command()))
         .subcommand(operate::with_target(ready::command()))

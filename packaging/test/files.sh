@@ -57,6 +57,11 @@ for name in sys.argv[1:]:
 END
 }
 
+npm_packages() {
+    tar -C "$work" -xzf "$made"/serverv2-*-"$(uname -m)"-linux.tar.gz --strip-components=1 --wildcards '*-linux/serverv2'
+    NPM_TARBALLS=$made SERVERV2_BIN=$work/serverv2 node --test tests/js/npm-packages.test.mjs
+}
+
 start_engine() {
     PATH=$PATH:/usr/sbin:/sbin
     bash tests/setup/debian.sh dockerd:docker.io || exit
@@ -116,6 +121,7 @@ image_with_nodejs() {
 it 'the sums are those of the files' sums
 it 'what is packed once more is the same, byte for byte' packed_again
 it 'each package has a valid bill of materials' bills
+it 'the npm packages lead to a deployed game, without Rust' npm_packages
 if [[ $(id -u) == 0 ]] && start_engine; then
     it 'the image serves, is healthy, and stops in order' image
     it 'its variant loads rules in Node.js, and can have two versions' image_with_nodejs

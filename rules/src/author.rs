@@ -32,6 +32,7 @@ mod strict;
 mod template;
 mod terminal;
 mod trial;
+mod vendor;
 
 pub use check::{CheckOptions, CheckSummary, Verdict, check};
 pub use existing::create_beside;
@@ -49,6 +50,7 @@ pub(crate) use strict::check_step;
 pub use template::{CreateError, Template, create};
 pub(crate) use terminal::seat_numbers;
 pub use trial::{trial, trial_of_start};
+pub use vendor::{Package, Packages, Packer};
 
 /// Maximum number of steps in a battle with up to two seats. The server ends a battle that exceeds it.
 pub const STEPS_MAX: usize = 5_000;

@@ -14,7 +14,7 @@ use serverv2_rules::author::{
 use serverv2_rules::{Bundle, Limits, Pool, nodejs};
 
 use super::args::{group, switch};
-use super::{BAD_SETTINGS, FAILED};
+use super::{BAD_SETTINGS, FAILED, npm};
 
 const DIR: &str = "DIR";
 const FILE: &str = "FILE";
@@ -170,7 +170,7 @@ fn path<'a>(flags: &'a ArgMatches, name: &str) -> &'a Path {
 
 /// Loads the rules in the given directory.
 fn load(dir: &Path) -> Result<Arc<Pool>, RulesCommandError> {
-    let bundle = match pack::read(dir) {
+    let bundle = match pack::check_complete(dir).and_then(|()| pack::read(dir)) {
         Ok(Some(bundle)) => author::with_sources(&bundle, dir),
         Ok(None) => {
             let file = dir.join("pack.json");
@@ -221,8 +221,10 @@ fn create(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
     };
     let (dir, text) = (path(flags, DIR), |name| flags.get_one::<String>(name).map(String::as_str));
     let created = match text(GAME) {
-        Some(game) => author::create_beside(dir, (game, text(BOARD)), colours(), &mut Output),
-        None => author::create(dir, template, colours(), &mut Output),
+        Some(game) => {
+            author::create_beside(dir, (game, text(BOARD)), npm::packages, colours(), &mut Output)
+        }
+        None => author::create(dir, template, npm::packages, colours(), &mut Output),
     };
     match created {
         Ok(()) => Ok(true),

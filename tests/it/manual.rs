@@ -28,10 +28,15 @@ const UPGRADE: &str = "docs/upgrade.md";
 /// The hosts named in the manual.
 const HOSTS: [&str; 6] = ["game1", "game2", "game3", "game4", "new1", "new3"];
 /// Prefixes of documented commands that these tests do not run, with the reason.
-const NOT_RUN: [(&str, &str); 1] = [("make ", "it builds the project and runs the tests")];
+const NOT_RUN: [(&str, &str); 3] = [
+    ("make ", "it builds the project and runs the tests"),
+    ("npm ", "tests/js/npm-packages.test.mjs runs it"),
+    ("npx ", "tests/js/npm-packages.test.mjs runs it"),
+];
 /// Prefixes that are stripped from commands.
-const COMMAND_PREFIXES: [&str; 5] = [
+const COMMAND_PREFIXES: [&str; 6] = [
     "until ",
+    "npx ",
     "sudo -u serverv2 ",
     "sudo ",
     "docker compose exec game1 ",

@@ -10,7 +10,7 @@ shellcheck --exclude=SC2016 --external-sources .ci/run "${shells[@]}"
 tests/py/.venv/bin/ruff check --quiet --select E,F,I,B,UP --line-length 120 --exclude .venv tests/py packaging
 cd tests/js
 # Not what bundlers have made.
-mapfile -t scripts < <(git ls-files ../../rules ../../examples | grep -E '\.(m?js|ts)$' | grep -v '/rules\.js$')
+mapfile -t scripts < <(git ls-files ../../rules ../../examples ../../packaging/npm | grep -E '\.(m?js|ts)$' | grep -v '/rules\.js$')
 node_modules/.bin/biome lint --error-on-warnings . ../../web ../../chaos/src/client/npm.js "${scripts[@]}"
 mapfile -t pages < <(git ls-files '../../web/*.js' ':!../../web/vendor')
 node_modules/.bin/biome format "${pages[@]}"

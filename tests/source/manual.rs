@@ -57,6 +57,9 @@ fn versions_match_the_code() {
     let level = number_after("machine/src/levels.rs", "const LATEST_LEVEL: u32 = ");
     assert_pages_say(&[
         ("CHANGELOG.md", format!("## {version} ")),
+        ("packaging/npm/package.json", format!("\"version\": \"{version}\"")),
+        ("README.md", format!("serverv2-{version}.tgz")),
+        ("docs/boardgame-io.md", format!("serverv2-{version}.tgz")),
         ("docs/upgrade.md", format!("| | {level} | ")),
         ("README.md", format!(") {rust} or newer")),
         ("CONTRIBUTING.md", format!("Rust {rust} or newer")),

@@ -7,7 +7,7 @@ mod files;
 mod game;
 mod link;
 mod look;
-mod packages;
+pub mod packages;
 pub(crate) mod play;
 mod transfer;
 mod web;

@@ -1,5 +1,5 @@
 /** Harbour: two captains bid sailors for the cargo of nine ships. README.md tells how it is played. */
-import type { End, Rules, Seat, Tell, Viewer } from '../rules.d.ts';
+import type { End, Rules, Seat, Tell, Viewer } from 'serverv2';
 
 export type Ship = { name: string; cargo: string; worth: number };
 export type Sailor = { name: string; strength: number };

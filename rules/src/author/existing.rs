@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::template::{
-    ADAPTER, Contents, CreateError, Template, headline, package_name, print_next_steps, write_new,
-};
+use super::template::{Contents, CreateError, headline, package_name, print_next_steps, write_new};
 use super::terminal::{Palette, escaped};
+use super::vendor::Packer;
 
 /// The options of `toRules` in a new pack.
 const OPTIONS: &str = "{
@@ -18,18 +17,27 @@ const OPTIONS: &str = "{
   hidden: ({ G, ctx, playerID }) => [],
 }";
 
+/// Each `file:` gets the path of its tarball.
 const PACKAGE: &str = r#"{
   "private": true,
   "scripts": {
     "build": "node build.mjs",
-    "watch": "node build.mjs --watch"
+    "watch": "node build.mjs --watch",
+    "dev": "exec serverv2-dev",
+    "test": "node build.mjs && serverv2 rules test .",
+    "deploy": "node build.mjs && serverv2 deploy ."
+  },
+  "dependencies": {
+    "serverv2-client": "file:",
+    "socket.io-client": "4.8.4"
   },
   "devDependencies": {
     "esbuild": "0.28.2",
     "postcss": "8.5.36",
     "postcss-load-config": "6.0.1",
     "sass": "2.3.0",
-    "serverv2-boardgame-io": "file:vendor/serverv2-boardgame-io"
+    "serverv2": "file:",
+    "serverv2-boardgame-io": "file:"
   }
 }
 "#;
@@ -119,6 +127,7 @@ fn relative(from: &Path, to: &Path) -> String {
 pub fn create_beside(
     dir: &Path,
     (game, board): (&str, Option<&str>),
+    packer: Packer,
     colours: bool,
     out: &mut dyn Write,
 ) -> Result<(), CreateError> {
@@ -129,13 +138,13 @@ pub fn create_beside(
     };
     let project =
         file.ancestors().find(|it| it.join("package.json").is_file()).ok_or_else(no_project)?;
-    let name = write_new(dir, |_| {
+    let name = write_new(dir, packer, |_| {
         let pack =
             dir.canonicalize().map_err(|error| CreateError::Unwritable(dir.to_owned(), error))?;
         Ok(contents(&pack, project, &game, board.as_ref()))
     })?;
     let summary = "now builds your project, with the packages that the project has installed.";
-    print_next_steps(dir, (&name, summary), Template::BoardgameIo, Palette { colours }, out)
+    print_next_steps(dir, (&name, summary), Palette { colours }, out)
 }
 
 fn contents(pack: &Path, project: &Path, game: &Export, board: Option<&Export>) -> Contents {
@@ -174,8 +183,7 @@ fn contents(pack: &Path, project: &Path, game: &Export, board: Option<&Export>) 
         ];
         ("src/look.js", lines.join("\n"))
     }));
-    let adapter = ADAPTER.iter().map(|(name, bytes)| (*name, bytes.to_vec()));
-    files.into_iter().map(|(name, text)| (name, text.into_bytes())).chain(adapter).collect()
+    files.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
 }
 
 #[cfg(test)]

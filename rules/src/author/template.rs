@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use unicode_width::UnicodeWidthStr as _;
 
 use super::terminal::{Palette, escaped, padded, shell_quote};
+use super::vendor::Packer;
 
 macro_rules! files {
     ($from:literal, $to:literal: $($name:literal),* $(,)?) => {
@@ -14,7 +15,7 @@ macro_rules! files {
     };
 }
 
-pub(super) type Files = &'static [(&'static str, &'static [u8])];
+type Files = &'static [(&'static str, &'static [u8])];
 
 /// The game that a new directory starts with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +40,6 @@ const HARBOUR: Files = files![
     "src/rules.ts",
     "tsconfig.json",
 ];
-const API: Files = files!["rules/", "": "rules.d.ts"];
 const BOARDGAME_IO: Files = files![
     "examples/boardgame-io/", "":
     ".gitignore",
@@ -54,49 +54,6 @@ const BOARDGAME_IO: Files = files![
     "src/look.js",
     "src/rules.js",
 ];
-/// The adapter's package, which that template gets as a copy, so that it matches this server.
-pub(super) const ADAPTER: Files = files![
-    "web/boardgame-io/", "vendor/serverv2-boardgame-io/":
-    "LICENSE",
-    "README.md",
-    "advice.js",
-    "babel.js",
-    "board.js",
-    "build.d.ts",
-    "build.js",
-    "calls.js",
-    "check.js",
-    "connection.js",
-    "draws.js",
-    "env.js",
-    "gameover.js",
-    "ids.js",
-    "imports.js",
-    "index.d.ts",
-    "index.js",
-    "legacy-root.js",
-    "log.js",
-    "look.d.ts",
-    "look.js",
-    "match.js",
-    "output.js",
-    "pack.js",
-    "package.json",
-    "page.js",
-    "predict.js",
-    "project.js",
-    "props.js",
-    "random.js",
-    "react.d.ts",
-    "react.js",
-    "referee.js",
-    "reveals.js",
-    "rounds.js",
-    "sender.js",
-    "styles.js",
-    "version.js",
-    "waiting.js",
-];
 /// Maximum length of a pack id, in characters.
 const NAME_MAX: usize = 64;
 
@@ -109,6 +66,9 @@ pub enum CreateError {
     /// The directory cannot be created, or a file in it cannot be written.
     #[error("{}: {}", .0.display(), .1)]
     Unwritable(PathBuf, io::Error),
+    /// The npm packages cannot be packed.
+    #[error("cannot pack the npm packages: {0}")]
+    Packages(io::Error),
     /// An existing game or board cannot be used, for this reason.
     #[error("{0}")]
     Unusable(String),
@@ -121,20 +81,16 @@ pub enum CreateError {
 pub fn create(
     dir: &Path,
     template: Template,
+    packer: Packer,
     colours: bool,
     out: &mut dyn Write,
 ) -> Result<(), CreateError> {
-    let sets: &[Files] = match template {
-        Template::Harbour => &[HARBOUR, API],
-        Template::BoardgameIo => &[BOARDGAME_IO, ADAPTER],
+    let files = match template {
+        Template::Harbour => HARBOUR,
+        Template::BoardgameIo => BOARDGAME_IO,
     };
-    let title = write_new(dir, |title| {
-        Ok(sets
-            .iter()
-            .copied()
-            .flatten()
-            .map(|(name, bytes)| (*name, personalise(name, bytes, title)))
-            .collect())
+    let title = write_new(dir, packer, |title| {
+        Ok(files.iter().map(|(name, bytes)| (*name, personalise(name, bytes, title))).collect())
     })?;
 
     let summary = match template {
@@ -143,31 +99,24 @@ pub fn create(
             "now contains a small boardgame.io game. For a project that you already have, pass --game."
         }
     };
-    print_next_steps(dir, (&title, summary), template, Palette { colours }, out)
+    print_next_steps(dir, (&title, summary), Palette { colours }, out)
 }
 
 pub(super) fn print_next_steps(
     dir: &Path,
     (title, summary): (&str, &str),
-    template: Template,
     palette: Palette,
     out: &mut dyn Write,
 ) -> Result<(), CreateError> {
     let quoted_path = shell_quote(&dir.to_string_lossy());
     let enter = if quoted_path == "." { String::new() } else { format!("cd {quoted_path} && ") };
     writeln!(out, "{} {summary}\n", palette.bold(title))?;
-    let mut commands = [
-        (format!("serverv2 dev --packs-dir {quoted_path}"), "play it"),
-        (format!("serverv2 rules test {quoted_path}"), "test it"),
-        (
-            format!("{enter}npm install && npm run watch"),
-            "rebuild rules.js on every save (needs Node)",
-        ),
+    let commands = [
+        (format!("{enter}npm install"), "install its tools (needs Node.js 26)"),
+        ("npm test".into(), "test it"),
+        ("npm run dev".into(), "play it, and rebuild it on every save"),
+        ("npm run deploy".into(), "deploy it to DEPLOY_URL, with DEPLOY_SECRET"),
     ];
-    if template == Template::BoardgameIo {
-        // It has to be built first.
-        commands.rotate_right(1);
-    }
     let widest = commands.iter().map(|(command, _)| command.width()).max().unwrap_or_default();
     for (command, description) in commands {
         writeln!(
@@ -221,17 +170,20 @@ impl CreatedPaths {
 /// The paths and contents of a game's files.
 pub(super) type Contents = Vec<(&'static str, Vec<u8>)>;
 
-/// Creates a directory with the files that `contents` returns for its name, or else nothing. Returns that name.
+/// Creates a directory with the files that `contents` returns for its name and the packages that they need, or else
+/// nothing. Returns that name.
 pub(super) fn write_new(
     dir: &Path,
+    packer: Packer,
     contents: impl FnOnce(&str) -> Result<Contents, CreateError>,
 ) -> Result<String, CreateError> {
     let mut created = CreatedPaths::default();
-    write(dir, contents, &mut created).inspect_err(|_| created.undo())
+    write(dir, packer, contents, &mut created).inspect_err(|_| created.undo())
 }
 
 fn write(
     dir: &Path,
+    packer: Packer,
     contents: impl FnOnce(&str) -> Result<Contents, CreateError>,
     created: &mut CreatedPaths,
 ) -> Result<String, CreateError> {
@@ -248,7 +200,16 @@ fn write(
     // Canonicalise to get a name for paths such as `.`.
     let absolute = dir.canonicalize().map_err(unwritable(dir))?;
     let title = absolute.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let mut files = Vec::new();
     for (name, bytes) in contents(&title)? {
+        if name == "package.json" {
+            let packages = packer().map_err(CreateError::Packages)?;
+            files.extend(packages.vendor(&String::from_utf8_lossy(&bytes)));
+        } else {
+            files.push((name.to_owned(), bytes));
+        }
+    }
+    for (name, bytes) in files {
         let path = dir.join(name);
         if let Some(parent) = path.parent() {
             created.dir(parent).map_err(unwritable(parent))?;
@@ -262,10 +223,9 @@ fn write(
 fn personalise(file: &str, bytes: &[u8], title: &str) -> Vec<u8> {
     let (name, text) = (format!("\"{}\"", package_name(title)), String::from_utf8_lossy(bytes));
     let text = match file {
-        "pack.json" | "package.json" => text
-            .replacen("\"harbour\"", &name, 1)
-            .replacen("\"four-in-a-row\"", &name, 1)
-            .replacen("file:../../web/boardgame-io", "file:vendor/serverv2-boardgame-io", 1),
+        "pack.json" | "package.json" => {
+            text.replacen("\"harbour\"", &name, 1).replacen("\"four-in-a-row\"", &name, 1)
+        }
         "README.md" => {
             format!("# {}\n{}", headline(title), text.split_once('\n').unwrap_or_default().1)
         }
@@ -301,19 +261,14 @@ mod tests {
 
     #[test]
     fn template_has_all_files_of_the_example() {
-        for (dir, files) in [
-            ("examples/harbour", HARBOUR),
-            ("examples/boardgame-io", BOARDGAME_IO),
-            ("web/boardgame-io", ADAPTER),
-        ] {
+        for (dir, files) in [("examples/harbour", HARBOUR), ("examples/boardgame-io", BOARDGAME_IO)]
+        {
             let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(dir);
             let listed = Command::new("git").args(["ls-files"]).current_dir(dir).output().unwrap();
             assert!(listed.status.success(), "{listed:?}");
             let listed = String::from_utf8(listed.stdout).unwrap();
-            let ours =
-                files.iter().map(|it| it.0.trim_start_matches("vendor/serverv2-boardgame-io/"));
-            let listed = listed.lines().filter(|name| *name != API[0].0);
-            assert_eq!(listed.collect::<Vec<_>>(), ours.collect::<Vec<_>>());
+            let ours: Vec<_> = files.iter().map(|it| it.0).collect();
+            assert_eq!(listed.lines().collect::<Vec<_>>(), ours);
         }
     }
 

@@ -39,7 +39,7 @@ async function playOn(url) {
 test('the template is played to a win with its own board, and reloads when it is saved', async t => {
   const dir = join(temporary(), 'discs')
   await serverv2('rules', 'new', dir, '--template', 'boardgame-io')
-  link(dir, { 'serverv2-boardgame-io': join(dir, 'vendor/serverv2-boardgame-io') })
+  link(dir)
   const watcher = launch([process.execPath, join(dir, 'build.mjs'), '--watch'])
   t.after(() => watcher.stop('SIGTERM'))
   await until('the first build', () => watcher.lines('built ').length === 2)

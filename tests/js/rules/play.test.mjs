@@ -48,7 +48,7 @@ afterEach(async () => {
  * @param {string[]} more Further arguments.
  */
 async function run(line, ...more) {
-  const [program, ...args] = [...line.split(' '), ...more]
+  const [program, ...args] = [...line.replace(/^npx /, '').split(' '), ...more]
   assert.equal(program, 'serverv2')
   if (args[0] !== 'dev') return void (await serverv2(...args))
   await server?.terminate()

@@ -46,7 +46,7 @@ async function open(t, dir) {
 async function watched(t, template) {
   const dir = join(temporary(), 'game')
   await serverv2('rules', 'new', dir, '--template', template)
-  link(dir, template === 'harbour' ? {} : { 'serverv2-boardgame-io': join(dir, 'vendor/serverv2-boardgame-io') })
+  link(dir)
   const watcher = launch([process.execPath, join(dir, 'build.mjs'), '--watch'])
   t.after(() => watcher.stop('SIGTERM'))
   await until('the first build', () => /build finished|built rules/.test(watcher.tail))

@@ -30,6 +30,7 @@ const AREAS = [
   [/^examples\/chess\//, /^js\/rules\/chess-page\./],
   [/^docs\/protocol\/.*\.json/, /^js\/documents\./],
   [/^docs\/tutorial\.md/, /^js\/rules\/play\.\S+ the manual/],
+  [/^(packaging\/npm|src\/cli\/npm|rules\/src\/author\/(template|existing|vendor)|examples\/.*package\.json|docs\/tutorial)/, /^js\/npm-packages\./],
   [/^tests\/js\/conformance\/.*\.mjs/, /^conformance\//],
   [/^chaos\/(bugs|src\/check)/, /^bugs /],
   [/^crates\/battle\/src\/clocks|^chaos\/src\/.*(ledger|tight_player)/, /^chaos-clocks/],
