@@ -165,7 +165,7 @@ const OPERATOR = {
   },
   activate: async ({ site }, pack) => {
     await site.restartNode()
-    await site.operate('/v1/packs/activate', { pack })
+    await site.activate(pack)
   },
   kill: stopNode('kill'),
   terminate: stopNode('terminate'),

@@ -75,6 +75,13 @@ export class Site {
     this.down = undefined
   }
 
+  /** Makes a pack of the nodes' directory the default game. @param {string} pack */
+  async activate(pack) {
+    const attempt = () => this.#node().cli('cluster', 'activate-pack', pack).then(() => undefined, error => error.message)
+    const failure = await outlasting(attempt, DEADLINE_MS)
+    if (failure) throw new Error(failure)
+  }
+
   /**
    * Sends an operator's request, as a POST if it has a body. It is retried while it fails, as it does during an
    * election.

@@ -105,7 +105,7 @@ const expel = (path, body) => present(async (person, scene) => {
 export const ACTIONS = {
   /** Chooses the number of seats. Only a journey's first step does so. */
   seats: async ({ site }, seats) => {
-    await site.operate('/v1/packs/activate', { pack: `bids${seats}` })
+    await site.activate(`bids${seats}`)
     await until(`the pack for ${seats}`, async () => (await Promise.all([1, 2, 3].map(node => site.get('/rulesets', node)))).every(sets => (sets.find(it => it.id === 'calm').seats?.max ?? 2) === Number(seats)))
   },
   find: button('Find an opponent'),

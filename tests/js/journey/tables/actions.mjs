@@ -251,7 +251,7 @@ async function skip({ site, skipFile }, ms) {
 /** @type {Record<string, Action>} */
 const OPERATOR = {
   replicate: async (club, pack) => {
-    await club.site.operate('/v1/packs/activate', { pack })
+    await club.site.activate(pack)
     club.mode = pack
   },
   ban: anyone(async (club, person) => {
