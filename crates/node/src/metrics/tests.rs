@@ -14,7 +14,8 @@ use crate::server::run::service;
 use crate::server::testing::TestNode;
 
 /// Labels whose values are not listed in the tables, and labels that are documented once for all metrics.
-const UNLISTED_VALUES: [&str; 6] = ["version", "node_id", "role", "method", "route", "status_code"];
+const UNLISTED_VALUES: [&str; 7] =
+    ["version", "node_id", "role", "method", "route", "status_code", "game"];
 const COMMON_LABELS: [&str; 2] = ["instance_id", "le"];
 
 #[derive(Default)]
