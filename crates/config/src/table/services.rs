@@ -191,7 +191,7 @@ pub(super) const ROWS: &[Setting] = &[
         }),
         "Sender address of emails. Bounces go to it only if you set it."),
     row("EMAIL_FROM_NAME", "email-from-name", MAIL,
-        Unset("the id of the active pack, or Arcadia Eternity's name for its clients if EMAIL_FROM is the default"),
+        Unset("the id of the game, or Arcadia Eternity's name for its clients if EMAIL_FROM is the default"),
         text("1 to 64 characters", |s, v| {
             let is_valid = (1..=64).contains(&v.chars().count()) && !v.chars().any(char::is_control);
             is_valid.then(|| s.mail.from_name = Some(v.to_owned()))
