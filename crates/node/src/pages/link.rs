@@ -24,6 +24,8 @@ use crate::rest::backend;
 pub(super) struct LinkQuery {
     room: Option<String>,
     invitation: Option<String>,
+    /// During a rolling upgrade, the page may come from a node that calls it `game`.
+    #[serde(alias = "game")]
     battle: Option<String>,
 }
 
