@@ -1,4 +1,4 @@
-//! Gives a new project ServerV2's npm packages, as tarballs in `vendor/`.
+//! Gives a new project the server's npm packages, as tarballs in `vendor/`.
 //!
 //! The packages are not published, so a project must never look for their names in a registry.
 
