@@ -169,6 +169,7 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     described.remove("missedMessages");
     described.remove("rematchOffers");
     described.remove("battleStep");
+    described.remove("postBattleChat");
     assert_eq!(received.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
 }
 

@@ -266,6 +266,8 @@ export const battleEvents = {
     const end = (/** @type {End} */ result) => battleTransitions.ended(state, { result: withRecord(result, closed) }, now)
     if (id && id !== roomId) return state
     if (phase === 'ending' && result) return end(result)
+    // A live battle without clocks goes on by correspondence, and has to be opened again.
+    if (reason === 'vacated' && state.battle.keepsSeats && isSeated(state)) return resync(state)
     if (reason === 'vacated') return isFighting(state) ? battleTransitions.vacated(state) : state
     if (reason && (!state.sync || isWatching(state))) return end({ winner: null, reason })
     if (state.sync && !isWatching(state)) return resync(state, { roomClosed: closed })

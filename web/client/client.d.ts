@@ -107,6 +107,8 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     cancel(): Promise<void>;
     /** Declines one of `status.rematchOffers`. @param {string} roomId */
     declineRematch(roomId: string): Promise<void>;
+    /** Sends up to 1,024 characters to the players of the battle that has ended. See `status.postBattleChat`. @param {string} text */
+    sendPostBattleChat(text: string): Promise<void>;
     /**
      * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
      * if the client has stopped. If a form's value is refused, it rejects with the code `CHOICE_REFUSED` and the reason in

@@ -211,6 +211,11 @@ export class BattleClient {
     await this.#session.ask('declineRematch', { roomId })
   }
 
+  /** Sends up to 1,024 characters to the players of the battle that has ended. See `status.postBattleChat`. @param {string} text */
+  async sendPostBattleChat(text) {
+    await this.#session.ask('sendPostBattleChat', { roomId: this.status.battle?.id, text })
+  }
+
   /**
    * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
    * if the client has stopped. If a form's value is refused, it rejects with the code `CHOICE_REFUSED` and the reason in

@@ -2,7 +2,7 @@
 import type { State } from './state.js';
 import type { Status } from './status.js';
 /** @param {State} state @returns {Status<any, any>} */
-export declare function statusOf({ playerId, connection, closed, search, room, battle, prompt, correspondence, rematchOffers, announcement }: State): Status<any, any>;
+export declare function statusOf({ playerId, connection, closed, search, room, battle, prompt, correspondence, rematchOffers, announcement, chat, }: State): Status<any, any>;
 /** Returns this player's clock at a `performance.now()`; undefined outside a battle. @param {State} state @param {number} now */
 export declare function ownClockOf(state: State, now: number): import("./api.js").Clock | undefined;
 /**

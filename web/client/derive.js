@@ -10,7 +10,19 @@ import { clockOf, NONE } from './status.js'
 const CLOCK_TOLERANCE_S = 0.1
 
 /** @param {State} state @returns {Status<any, any>} */
-export function statusOf({ playerId, connection, closed, search, room, battle, prompt, correspondence, rematchOffers, announcement }) {
+export function statusOf({
+  playerId,
+  connection,
+  closed,
+  search,
+  room,
+  battle,
+  prompt,
+  correspondence,
+  rematchOffers,
+  announcement,
+  chat,
+}) {
   const { current, isViewCurrent, players } = battle
   const offer = prompt.offer?.isAnswered && !prompt.offer.isSending ? undefined : prompt.offer
   const place = current?.role === 'player' ? players.findIndex(({ id }) => id === playerId) : -1
@@ -36,6 +48,7 @@ export function statusOf({ playerId, connection, closed, search, room, battle, p
     clocks: current ? battle.clocks : NONE,
     clocksAt: battle.clocksAt,
     result: battle.phase === 'ended' ? battle.result : undefined,
+    postBattleChat: chat && chat.roomId === current?.id ? chat.texts : NONE,
     correspondence,
     announcement,
   }

@@ -35,6 +35,10 @@ export declare function inEpoch(state: State, epoch?: string): {
     correspondence?: import("./status.js").Status['correspondence'];
     rematchOffers: import("./status.js").Status['rematchOffers'];
     announcement?: import("./status.js").Status['announcement'];
+    chat?: {
+        roomId: string;
+        texts: import("./status.js").Status['postBattleChat'];
+    };
 };
 /** Forgets the messages after this ID, which a restore from a backup has undone. @param {State} state @param {number} last */
 export declare function rewind(state: State, last: number): State;

@@ -36,6 +36,8 @@ function roomChanged(state, { room, why }) {
   return state.room.current?.battleRoomId ? battleTransitions.stoppedWatching(next) : next
 }
 
+const CHAT_KEPT = 200
+
 /** @type {Record<string, (state: State, argument: any, now: number) => State>} */
 const serverEvents = {
   ...battleEvents,
@@ -52,6 +54,13 @@ const serverEvents = {
   },
 
   rematchOffers: (state, { offers }) => ({ ...state, rematchOffers: offers.length > 0 ? offers : NONE }),
+
+  /** @param {State} state @param {{ roomId: string, seat: number, text: string }} said */
+  postBattleChat(state, { roomId, seat, text }) {
+    if (roomId !== state.battle.current?.id) return state
+    const earlier = state.chat?.roomId === roomId ? state.chat.texts : NONE
+    return { ...state, chat: { roomId, texts: [...earlier, { seat, text }].slice(-CHAT_KEPT) } }
+  },
 
   matchmakingError: state => withSearch(state, NO_SEARCH),
 

@@ -225,10 +225,10 @@ export class Session {
     }
   }
 
-  /** Opens the private room's battle if it is by correspondence, in which a new session has no seat. @param {Snapshot} snapshot @param {Ask} ask */
+  /** Opens the private room's battle, or one without clocks, if it is by correspondence now. A new session has no seat in it. @param {Snapshot} snapshot @param {Ask} ask */
   async #openRoomBattle({ view }, ask) {
     const { room, battle } = this.state
-    const roomId = room.current?.battleRoomId
+    const roomId = room.current?.battleRoomId ?? (battle.keepsSeats ? battle.current?.id : undefined)
     // For a few seconds after its end, the server sends the room's previous battle instead.
     const hasView = view !== undefined && (battle.detailsOf ?? roomId) === roomId
     if (hasView || !roomId || !isSeated(this.state) || roomId !== battle.current?.id) return false

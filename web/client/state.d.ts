@@ -33,6 +33,10 @@ export type State = {
     correspondence?: Status['correspondence'];
     rematchOffers: Status['rematchOffers'];
     announcement?: Status['announcement'];
+    chat?: {
+        roomId: string;
+        texts: Status['postBattleChat'];
+    };
 };
 export type Sync = {
     /**
@@ -236,6 +240,7 @@ export type CorrespondenceSeat = {
  * @property {Status['correspondence']} [correspondence]
  * @property {Status['rematchOffers']} rematchOffers
  * @property {Status['announcement']} [announcement]
+ * @property {{ roomId: string, texts: Status['postBattleChat'] }} [chat]
  */
 /**
  * @typedef {object} Sync

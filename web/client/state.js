@@ -23,6 +23,7 @@ import { NONE } from './status.js'
  * @property {Status['correspondence']} [correspondence]
  * @property {Status['rematchOffers']} rematchOffers
  * @property {Status['announcement']} [announcement]
+ * @property {{ roomId: string, texts: Status['postBattleChat'] }} [chat]
  */
 
 /**

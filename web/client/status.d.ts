@@ -110,6 +110,13 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
         at: number;
     };
     /**
+     * The last 200 texts that the players have sent since the end.
+     */
+    postBattleChat: {
+        seat: number;
+        text: string;
+    }[];
+    /**
      * The operator's last announcement.
      */
     announcement?: {
@@ -157,6 +164,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
  * @property {End} [result] Without `battle`, it is that of a battle that ended before this client connected.
  * @property {Correspondence & { at: number }} [correspondence] The player's correspondence battles, once they have been
  *   asked for. Each `msLeft` is as of `at`, a `performance.now()`.
+ * @property {{ seat: number, text: string }[]} postBattleChat The last 200 texts that the players have sent since the end.
  * @property {{ text: string }} [announcement] The operator's last announcement.
  */
 /** The one empty list, so that an empty field of the status stays the same value. @type {any[]} */

@@ -44,6 +44,7 @@
  * @property {End} [result] Without `battle`, it is that of a battle that ended before this client connected.
  * @property {Correspondence & { at: number }} [correspondence] The player's correspondence battles, once they have been
  *   asked for. Each `msLeft` is as of `at`, a `performance.now()`.
+ * @property {{ seat: number, text: string }[]} postBattleChat The last 200 texts that the players have sent since the end.
  * @property {{ text: string }} [announcement] The operator's last announcement.
  */
 
@@ -54,6 +55,7 @@ export const NONE = []
 export const INITIAL_STATUS = {
   connection: 'closed',
   rematchOffers: NONE,
+  postBattleChat: NONE,
   players: NONE,
   messages: NONE,
   lostMessages: 0,

@@ -21,6 +21,7 @@ import { nextFit, UNSCALED } from './scale.js'
  * @property {{winner: number | null, reason: string, places?: number[], winners?: number[]} | null} end
  * @property {Json} [pending]
  * @property {boolean} [isConnected]
+ * @property {{seat: number, text: string}[]} [postBattleChat]
  * @property {string} language
  * @property {number} turn Changes when what was typed is no longer needed.
  */
@@ -29,6 +30,7 @@ import { nextFit, UNSCALED } from './scale.js'
 /**
  * @typedef {object} Owner
  * @property {(choice: Json, turn: number) => Promise<boolean>} choose Resolves to whether the choice was accepted.
+ * @property {(text: string) => void} [sendPostBattleChat]
  * @property {() => void} changed Follows `about`, `error`, `warning` and `isWide`.
  * @property {boolean} [scales] Whether a look that exports `fit` is scaled down until it fits.
  * @property {() => Promise<string>} [findNode] Resolves to the URL of a node that answers.
@@ -254,6 +256,8 @@ export class Look {
         // The picture with the choice's result goes first.
         return void setTimeout(() => port.postMessage({ number: Number(data.number), isAccepted }))
       }
+      case 'chat':
+        return this.#owner.sendPostBattleChat?.(String(data.text))
       case 'size': {
         frame.style.setProperty('--height', `${Math.min(Number(data.height), HEIGHT_MAX)}px`)
         frame.classList.toggle('tall', data.isTall === true)

@@ -180,6 +180,7 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
     const given = {
       ...picture,
       choose,
+      sendPostBattleChat: (/** @type {unknown} */ text) => port.postMessage({ type: 'chat', text: String(text) }),
       redraw,
       h,
       svg,

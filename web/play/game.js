@@ -44,7 +44,11 @@ let latest
 /** The look that is loaded. @type {Look | undefined} */
 export let look
 /** What the look asks for. */
-export const listeners = { choose: /** @type {(choice: Json, turn: number) => Promise<boolean>} */ (async () => false), changed: () => {} }
+export const listeners = {
+  choose: /** @type {(choice: Json, turn: number) => Promise<boolean>} */ (async () => false),
+  chat: (/** @type {string} */ _text) => {},
+  changed: () => {},
+}
 
 /** Requests the active game, or that of one battle; undefined if no node can tell now. @param {string} [battle] */
 export async function fetchGame(battle) {
@@ -76,6 +80,7 @@ export function loadLook({ look: code, hasAssets, digest, teams, id }) {
         { code, assetsOf, teams, title: id },
         {
           choose: (choice, turn) => listeners.choose(choice, turn),
+          sendPostBattleChat: text => listeners.chat(text),
           changed: () => listeners.changed(),
           findNode,
           scales: true,

@@ -70,6 +70,11 @@ export function begin(player) {
   status = latest = INITIAL_STATUS
   battle = fresh()
   listeners.choose = async (choice, drawnTurn) => drawnTurn === turn && (isOptional(offered(), choice) ? sendOptional : send)(choice)
+  listeners.chat = text =>
+    void client.sendPostBattleChat(text).catch(error => {
+      battle.refusal = refusalOf(error)
+      rewrite()
+    })
   optionalForms.clear()
   trees.redraw = rewrite
   trees.folds.clear()
@@ -318,6 +323,7 @@ export function rewrite() {
       end,
       pending: pending?.choice,
       isConnected: latest.connection === 'online',
+      postBattleChat: latest.postBattleChat,
       language: language(),
       turn,
     })

@@ -83,11 +83,13 @@ pub enum Event {
     CloseBattle,
     /// Declines the offer of a rematch.
     DeclineRematch,
+    /// Sends a text to the other players of a battle that has ended.
+    SendPostBattleChat,
 }
 
 impl Event {
     /// All client events, for registering handlers.
-    pub const ALL: [Self; 39] = [
+    pub const ALL: [Self; 40] = [
         Self::GetServerState,
         Self::JoinMatchmaking,
         Self::CancelMatchmaking,
@@ -127,6 +129,7 @@ impl Event {
         Self::OpenBattle,
         Self::CloseBattle,
         Self::DeclineRematch,
+        Self::SendPostBattleChat,
     ];
 
     /// Returns the event with the given wire name.
@@ -176,6 +179,7 @@ impl Event {
             Self::OpenBattle => "openBattle",
             Self::CloseBattle => "closeBattle",
             Self::DeclineRematch => "declineRematch",
+            Self::SendPostBattleChat => "sendPostBattleChat",
         }
     }
 
@@ -211,6 +215,7 @@ impl Event {
                 | Self::CancelCorrespondence
                 | Self::OpenBattle
                 | Self::DeclineRematch
+                | Self::SendPostBattleChat
         )
     }
 
@@ -265,6 +270,7 @@ impl Event {
             Self::EndAnimation | Self::ReportAnimationEnd => "ANIMATION_END_ERROR",
             Self::JoinSpectateBattle => "JOIN_FAILED",
             Self::DeclineRematch => "DECLINE_FAILED",
+            Self::SendPostBattleChat => "CHAT_FAILED",
             Self::RequestCorrespondence
             | Self::CancelCorrespondence
             | Self::GetCorrespondence
@@ -322,11 +328,13 @@ pub enum Push {
     RematchOffers,
     /// One step of a scripted battle, for such a client that has asked for steps.
     BattleStep,
+    /// A player's text after the end of a battle.
+    PostBattleChat,
 }
 
 impl Push {
     /// All pushed events.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         Self::Ping,
         Self::UpdateState,
         Self::MatchSuccess,
@@ -347,6 +355,7 @@ impl Push {
         Self::MissedMessages,
         Self::RematchOffers,
         Self::BattleStep,
+        Self::PostBattleChat,
     ];
 
     /// Returns the event's wire name.
@@ -372,6 +381,7 @@ impl Push {
             Self::RematchOffers => "rematchOffers",
             Self::MissedMessages => "missedMessages",
             Self::BattleStep => "battleStep",
+            Self::PostBattleChat => "postBattleChat",
         }
     }
 }

@@ -140,6 +140,7 @@ impl RoomFixture {
             }
             "joinSpectateBattle" | "leaveSpectateBattle" => json!({"battleRoomId": self.battle}),
             "openBattle" | "declineRematch" => json!({"roomId": self.battle}),
+            "sendPostBattleChat" => json!({"roomId": self.battle, "text": "gg"}),
             "switchToSpectator" | "requestCorrespondence" => json!({}),
             _ => return None,
         })
@@ -210,8 +211,9 @@ async fn event_access_matches_the_docs() {
             any_succeeded |= succeeded;
             is_changed = succeeded && stage(&event) != RoomStage::InBattle;
         }
-        // These apply to correspondence battles, which need scripted rules: tests/js/rules/correspondence.test.mjs.
-        let is_elsewhere = ["requestCorrespondence", "cancelCorrespondence", "openBattle"];
+        // These need scripted rules: correspondence.test.mjs and post-battle-chat.test.mjs in tests/js/rules.
+        let is_elsewhere =
+            ["requestCorrespondence", "cancelCorrespondence", "openBattle", "sendPostBattleChat"];
         assert!(
             any_succeeded != is_elsewhere.contains(&&*event),
             "{event} needs a payload or a stage in this test"
