@@ -66,6 +66,9 @@ pub(super) fn serve(settings: Settings, is_child: bool) -> Result<(), ServeError
         .build()
         .map_err(ServeError::Runtime)?;
     serverv2_rules::nodejs::on_loss(exit_without_engine);
+    if settings.mode == Mode::Dev {
+        serverv2_battle::scripted::log_for_author();
+    }
     let trace_export = traces::start(&settings, runtime.handle());
     let result = runtime.block_on(start(settings, is_child));
     if let Some(export) = trace_export {
