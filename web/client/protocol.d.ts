@@ -352,6 +352,8 @@ export type Correspondence = {
 export type CorrespondenceBattle = {
   /** When the turn times out, or a battle without clocks is closed, as an ISO 8601 time. Null after the end, and during the turns of others if the rules hide them. */
   deadline: string | null
+  /** The battle's game. */
+  game: string
   /** Whether the battle waits for this player. */
   isYourTurn: boolean
   /** Milliseconds until then. */
@@ -385,6 +387,8 @@ export type CorrespondencePlayer = {
 export type CorrespondenceTicket = {
   /** The players who have accepted that invitation so far. */
   accepted?: Array<InvitedPlayer>
+  /** The requested game. */
+  game: string
   /** The code for the friend, or null if the ticket is no invitation. */
   invitation: string | null
   /** For an invitation for more than two, or its acceptance: the number of players who have yet to accept. */
@@ -430,6 +434,8 @@ export type MarkView = {
 
 /** Notification of a new match. */
 export type MatchSuccess = {
+  /** The battle's game, for a client of the extended protocol. */
+  game?: string
   /** The player in the next seat. */
   opponent: Opponent
   roomId: NanoIdText
@@ -625,6 +631,14 @@ export type PlayerView = {
   teamAlives: number
 }
 
+/** A player's text after the end of a battle. */
+export type PostBattleChat = {
+  roomId: NanoIdText
+  /** The sender's seat, from 0. */
+  seat: number
+  text: string
+}
+
 /** The result of a private room's last battle. */
 export type PrivateBattleResult = {
   battleRoomId: NanoIdText
@@ -666,6 +680,8 @@ export type PrivateRoomConfig = {
   autoStart?: boolean
   /** `server`, or `p2p` if a client requested it. */
   battleMode: string
+  /** The room's game, for a client of the extended protocol. */
+  game?: string
   /** Absent if the room has a password and the recipient is not a member. */
   hostPlayerId?: NanoIdText
   isPrivate: boolean
@@ -836,6 +852,8 @@ export type ReconnectTest = {
 
 /** The offer of a rematch. */
 export type RematchOffer = {
+  /** The game of both battles. */
+  game: string
   /** Whether it is accepted with `requestCorrespondence` instead of `joinMatchmaking`. */
   isCorrespondence: boolean
   /** The player who offers it. */
@@ -899,6 +917,8 @@ export type SessionClosing = {
 export type SessionOpened = {
   /** With `resume`: changes when the cluster is restored or recovered. */
   epoch?: string
+  /** The game of that queue. */
+  game?: string
   /** Whether the session is in the queue. */
   isQueued: boolean
   /** The battle whose rematch the session offers. */
@@ -1065,6 +1085,8 @@ export interface ServerEvents {
   opponentReconnected: (argument: OpponentReconnected) => void
   /** Heartbeat. Reply with `pong`. */
   ping: () => void
+  /** A player's text after the end of a battle. */
+  postBattleChat: (argument: PostBattleChat) => void
   /** An event in the private room. */
   privateRoomEvent: (argument: PrivateRoomNews) => void
   /** The client is close to its rate limit. */
@@ -1122,6 +1144,8 @@ export interface ClientEvents {
       /** Whether the server starts each battle. Only for a new persistent room. */
       autoStart?: boolean
       battleMode?: "server" | "p2p"
+      /** Only for a new room. Defaults to the connection's game. */
+      game?: string
       isPrivate?: boolean
       /** Values for the rule set's options. */
       options?: Record<string, unknown>
@@ -1243,6 +1267,8 @@ export interface ClientEvents {
   }, data: never }
   /** Ask for a correspondence battle. */
   requestCorrespondence: { payload: {
+    /** Defaults to the connection's game. An invitation or a rematch has its own. */
+    game?: string
     /** The code of an invitation to accept. */
     invitation?: string
     /** Waits for a friend instead of for any opponent. */
@@ -1263,6 +1289,13 @@ export interface ClientEvents {
     /** The battle, if it has started at once. */
     roomId: NanoIdText | null
     ticketId: NanoIdText
+  } }
+  /** Send a text to the players of a scripted battle that has ended. */
+  sendPostBattleChat: { payload: {
+    roomId: NanoIdText
+    text: string
+  }, data: {
+    status: "SENT"
   } }
   /** Relay a signal from one browser to another. */
   sendPrivateRoomPeerSignal: { payload: {
@@ -1323,6 +1356,8 @@ export interface ClientEvents {
     /** Whether the server starts each battle. Only for a new persistent room. */
     autoStart?: boolean
     battleMode?: "server" | "p2p"
+    /** Only for a new room. Defaults to the connection's game. */
+    game?: string
     isPrivate?: boolean
     /** Values for the rule set's options. */
     options?: Record<string, unknown>
