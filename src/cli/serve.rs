@@ -67,7 +67,7 @@ pub(super) fn serve(settings: Settings, is_child: bool) -> Result<(), ServeError
         .map_err(ServeError::Runtime)?;
     serverv2_rules::nodejs::on_loss(exit_without_engine);
     if settings.mode == Mode::Dev {
-        serverv2_battle::scripted::log_for_author();
+        serverv2_battle::rules_log::log_for_author();
     }
     let trace_export = traces::start(&settings, runtime.handle());
     let result = runtime.block_on(start(settings, is_child));

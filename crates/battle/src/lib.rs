@@ -22,6 +22,7 @@ pub mod places;
 pub mod recording;
 pub mod replica;
 pub mod results;
+pub mod rules_log;
 pub mod rulesets;
 pub mod schema;
 pub mod scripted;

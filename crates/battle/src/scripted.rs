@@ -8,7 +8,6 @@
 pub mod assets;
 mod battle;
 mod call_log;
-mod logging;
 pub mod pack;
 
 use std::sync::{Arc, OnceLock};
@@ -23,10 +22,8 @@ use serverv2_rules::{
 };
 
 use self::battle::ScriptedBattle;
-use self::logging::RulesLog;
-pub use self::logging::log_for_author;
-pub(crate) use self::logging::loggable;
 use super::engine::{Battle, BattleEngine, SampleFormat, SetupError, TeamFormat, TeamRejection};
+use super::rules_log::{self, RulesLog};
 use super::rulesets::{self, RuleSet, RuleSets};
 
 /// Command-line argument that runs this program as a rules interpreter.
@@ -170,7 +167,7 @@ fn execute_alone(pool: &Arc<Pool>, command: &RulesCommand<'_>) -> Result<RulesRe
         RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
     let until = Instant::now() + RETRY_TIMEOUT;
     loop {
-        match pool.battle_handle().muted(logging::is_muted()).execute(command, &context) {
+        match pool.battle_handle().muted(rules_log::is_muted()).execute(command, &context) {
             Err(RulesError::RunnerLost(_)) if Instant::now() < until => {
                 thread::sleep(RETRY_INTERVAL);
             }

@@ -19,7 +19,7 @@ const FILES_MAX: usize = 100;
 /// Logs that a battle's rules failed and saves its recording. Does nothing if the file already exists.
 pub(super) fn save_failure(dir: Option<&Path>, room: RoomId, why: &str, record: Option<String>) {
     let Some(dir) = dir else { return };
-    let (file, why) = (dir.join(format!("{room}.json")), crate::scripted::loggable(why));
+    let (file, why) = (dir.join(format!("{room}.json")), crate::rules_log::loggable(why));
     if file.exists() {
         return;
     }

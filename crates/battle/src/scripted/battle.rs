@@ -147,7 +147,7 @@ impl ScriptedBattle {
             pool: pool.clone(),
             version,
             battle_handle: Mutex::new(
-                handle.lenient(!version.is_strict()).muted(super::logging::is_muted()),
+                handle.lenient(!version.is_strict()).muted(crate::rules_log::is_muted()),
             ),
             seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),

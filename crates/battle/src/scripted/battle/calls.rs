@@ -15,12 +15,12 @@ use serverv2_rules::{
 };
 
 use super::super::describe_error;
-use super::super::logging::RulesLog;
 use super::views::{BattleAtMessage, IntermediateViews, rules_viewer};
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::message::{AnyEvent, Message, Recipients};
 use crate::engine::{CallContext, Sink};
 use crate::places::Place;
+use crate::rules_log::RulesLog;
 
 /// CPU limit of one call on the battle's coordinator, for each two seats. Other nodes allow a multiple of it.
 const CALL_MAX: Duration = Duration::from_secs(1);

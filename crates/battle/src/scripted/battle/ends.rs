@@ -226,7 +226,7 @@ impl ScriptedBattle {
         // A failure of the rules, now or earlier, does not save the player.
         if let Some(error) = self.error.take() {
             tracing::warn!(
-                fault = crate::scripted::loggable(&error),
+                fault = crate::rules_log::loggable(&error),
                 "the rules were in a failed state when a player lost"
             );
         }

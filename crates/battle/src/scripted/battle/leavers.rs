@@ -139,7 +139,7 @@ impl ScriptedBattle {
     pub(super) fn end_if_failed(&mut self, sink: &mut dyn Sink) {
         if self.error.is_some() && !self.verification.has_diverged {
             tracing::warn!(
-                fault = self.error.take().as_deref().map(crate::scripted::loggable),
+                fault = self.error.take().as_deref().map(crate::rules_log::loggable),
                 "the rules were in a failed state when a player lost"
             );
             self.end_for_remaining(sink);

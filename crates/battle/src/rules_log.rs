@@ -28,7 +28,7 @@ fn is_for_author() -> bool {
 }
 
 /// Whether the console output would be dropped.
-pub(super) fn is_muted() -> bool {
+pub(crate) fn is_muted() -> bool {
     !is_for_author() && !tracing::enabled!(Level::DEBUG)
 }
 
@@ -40,13 +40,13 @@ pub(crate) fn loggable(fault: &str) -> &str {
 
 /// The source of log lines: a game's rules, in a battle or outside any.
 #[derive(Clone, Copy)]
-pub(super) struct RulesLog<'a> {
-    pub(super) bundle: &'a Bundle,
-    pub(super) battle: Option<NanoId>,
+pub(crate) struct RulesLog<'a> {
+    pub(crate) bundle: &'a Bundle,
+    pub(crate) battle: Option<NanoId>,
 }
 
 impl RulesLog<'_> {
-    pub(super) fn console(self, lines: &[String]) {
+    pub(crate) fn console(self, lines: &[String]) {
         let (game, battle) = (&self.bundle.id, || self.battle.map(display));
         for line in lines {
             if is_for_author() {
@@ -58,13 +58,13 @@ impl RulesLog<'_> {
     }
 
     /// Logs the output of a call, with what the server has asked of the rules.
-    pub(super) fn output(self, call: &str, RulesOutput { log, caught }: RulesOutput) {
+    pub(crate) fn output(self, call: &str, RulesOutput { log, caught }: RulesOutput) {
         self.console(&log);
         caught.into_iter().for_each(|caught| self.failure(call, &caught.into()));
     }
 
     /// Logs a failure, unless the game has just had the same one.
-    pub(super) fn failure(self, call: &str, error: &RulesError) {
+    pub(crate) fn failure(self, call: &str, error: &RulesError) {
         let (game, fault) = (&self.bundle.id, error.to_string());
         let Some(times) = count_failure(game, error.stack()) else { return };
         // This decodes the source map, which is slow.
