@@ -243,3 +243,10 @@ test('dev offers the games that its settings name, even if two have the same rul
   await restart(node, { PACKS_DIR: '' })
   assert.deepEqual(await games(node), ['starter*'])
 })
+
+test('a pack with any id gets a valid game', async t => {
+  const PACKS_DIR = temporary()
+  for (const id of ['my game', '象棋', '围棋', 'z'.repeat(65)]) writeGame(PACKS_DIR, id, { name: 'any' })
+  const node = await start(t, { PACKS_DIR })
+  assert.match((await games(node)).join(), /^[0-9a-f]{8},[0-9a-f]{8},my-game-[0-9a-f]{8}\*,z{56}[0-9a-f]{8}$/)
+})

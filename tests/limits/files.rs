@@ -7,7 +7,8 @@ use serverv2_battle::scripted::assets;
 use serverv2_config::addresses::postgres::passfile;
 use serverv2_config::{file, secret_files};
 use serverv2_machine::limits::{
-    GAMES_MAX, PACK_PART_BYTES_MAX, PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
+    GAME_ID_LEN_MAX, GAMES_MAX, PACK_PART_BYTES_MAX, PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX,
+    PACKS_STORED_MAX,
 };
 use serverv2_rules::BUNDLE_BYTES_MAX;
 
@@ -34,6 +35,7 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Assets of a pack", bytes(assets::ASSETS_BYTES_MAX), "a few MB of pictures and sounds", REJECTED),
         ("Asset files of a pack", count(assets::ASSET_FILES_MAX), "one per card or piece", REJECTED),
         ("One part of scripted rules in the Raft log", bytes(PACK_PART_BYTES_MAX), "all parts but the last are full", "no node creates a larger one"),
+        ("ID of a game", characters(GAME_ID_LEN_MAX), "5 to 20", "it is shortened, and gets a hash"),
         ("Games of a cluster", count(GAMES_MAX), "1 to 10", "a retired game is forgotten; `TOO_MANY_GAMES` if there is none"),
         ("Packs stored by a cluster", count(PACKS_STORED_MAX), "older versions; each game's last two do not count",
             "the oldest that no battle uses is evicted; `PACKS_FULL` if there is none"),

@@ -158,6 +158,7 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     ("Scripted rules, uncompressed", "size_limit_includes_source_map"),
     ("Look of a pack", "look_size_is_limited"),
     ("One part of scripted rules in the Raft log", "pack_size_is_limited"),
+    ("ID of a game", "js/games.test.mjs"),
     ("Games of a cluster", "game_over_the_limit_replaces_a_retired_one_but_never_the_first"),
     ("Packs stored by a cluster", "pack_over_limit_evicts_oldest_unused_pack"),
     (

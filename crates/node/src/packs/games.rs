@@ -159,7 +159,7 @@ pub(crate) async fn replace_lost_packs(app: &App) {
             Err(error) => warn!(
                 game = %game.id,
                 error,
-                "no node has a game's pack: put it back into PACKS_DIR, or deploy the game"
+                "no node has a game's pack: restore it in PACKS_DIR, or deploy the game"
             ),
         }
     }
