@@ -59,7 +59,7 @@ test('routes read the game that a request names, and refuse an unknown one', asy
   const [letters, notes, ofBattle] = [await page('game'), await page('game?game=notes'), await page(`game?battle=${roomId}&game=gone`)]
   assert.deepEqual([letters.id, letters.games, letters.battles], ['letters', games, []])
   assert.deepEqual([notes.id, ofBattle.id, notes.battles.map(it => [it.id, it.ruleSetId])], ['notes', 'notes', [[roomId, 'cup']]])
-  assert.partialDeepStrictEqual(await page(`link?battle=${roomId}`), { battle: { game: 'notes', ruleSetId: 'cup' } })
+  for (const key of ['battle', 'game']) assert.partialDeepStrictEqual(await page(`link?${key}=${roomId}`), { battle: { game: 'notes', ruleSetId: 'cup' } })
   const live = async (/** @type {string} */ query) => (await rest(node, `/live-battles?${query}`)).data.map(it => [it.battleRoomId, it.ruleSetId])
   assert.deepEqual([await live('scripted=true'), await live('game=notes')], [[], [[roomId, 'cup']]])
   const running = async (/** @type {string} */ query) => (await backend(node, `/battles${query}`)).data.battles.map(it => it.game)
