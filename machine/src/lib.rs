@@ -176,8 +176,8 @@ pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind
 pub use games::{Game, UnknownGame};
 pub use guests::visits::VisitsView;
 pub use guests::{
-    GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_about_guests, is_open_guest,
-    is_protected, unbound_until,
+    Binding, GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_about_guests,
+    is_open_guest, is_protected,
 };
 pub use ids::{
     ClientKey, Email, FamilyId, GameId, Incarnation, InvalidId, NanoId, NodeId, PlayerId,

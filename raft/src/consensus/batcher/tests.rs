@@ -184,3 +184,31 @@ async fn committed_proposal_stays_open_until_its_caller_is_answered() {
     shared_state.publish_applied(applied);
     assert!(handle.rejected.await.is_err(), "the proposal is dropped");
 }
+
+#[tokio::test]
+async fn only_large_proposals_are_busy_while_their_memory_is_used_up() {
+    static SHARE: Share = Share::new(1);
+    let _others = SHARE.charge(SHARE.bytes() - 20_000);
+    let requests = requests();
+    let charged = |command| pending(&requests, command, later()).0.charged(&SHARE);
+    let first = charged(join(16_000)).unwrap();
+    assert_eq!(charged(join(16_000)).err(), Some(ProposeError::Busy));
+    let rest = SHARE.charge(20_000);
+    assert!(charged(join(100)).is_ok());
+    drop((first, rest));
+    assert!(charged(join(16_000)).is_ok());
+}
+
+#[test]
+fn rejected_retry_does_not_prove_that_an_earlier_attempt_has_failed() {
+    for is_in_doubt in [false, true] {
+        let phase = ProposalPhase::default();
+        assert!(phase.mark_sent());
+        if is_in_doubt {
+            phase.mark_in_doubt();
+            assert!(phase.mark_sent());
+        }
+        phase.mark_unsent();
+        assert_eq!(phase.cancel(), !is_in_doubt);
+    }
+}
