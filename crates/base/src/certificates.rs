@@ -86,7 +86,7 @@ impl PeerTls {
     pub fn open(dir: Option<&Path>, mode: PeerTlsMode) -> Result<Arc<Self>, PeerTlsError> {
         let names = vec![CA_FILE, CERTIFICATE_FILE, KEY_FILE];
         let files = dir.map(|dir| Reloading::open("peer", dir, names, PeerTlsConfig::read));
-        let throwaway = PeerTlsConfig::new(throwaway::configs(peer_provider())?);
+        let throwaway = PeerTlsConfig::new(throwaway::configs(port_provider())?);
         Ok(Arc::new(Self { files: files.transpose()?, throwaway, mode }))
     }
 
@@ -175,7 +175,7 @@ impl PeerTlsConfig {
             roots.add(ca.clone()).map_err(|error| ca_file.error(&error))?;
         }
         let own = reload::identity_in(dir, CERTIFICATE_FILE, KEY_FILE)?;
-        let provider = peer_provider();
+        let provider = port_provider();
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())
             .build()
             .map_err(|error| ca_file.error(&error))?;
@@ -259,10 +259,11 @@ pub fn crypto_provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-/// Returns the crypto provider for TLS between nodes. A rustls server chooses P-384 if it can, whatever the order of the
-/// groups. ring computes that in portable C, so a few handshakes per second keep a small node from replicating.
-fn peer_provider() -> Arc<CryptoProvider> {
-    let kx_groups = vec![ring::kx_group::X25519];
+/// Returns the crypto provider for a node's ports. A rustls server chooses P-384 if it can, whatever the order of the
+/// groups. That costs a browser another round trip, and ring computes it in portable C, so a few handshakes per second
+/// keep a small node from replicating.
+fn port_provider() -> Arc<CryptoProvider> {
+    let kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
     Arc::new(CryptoProvider { kx_groups, ..Arc::unwrap_or_clone(crypto_provider()) })
 }
 

@@ -10,8 +10,8 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::sign::SingleCertAndKey;
 
-use super::crypto_provider;
 use super::expiry::Validity;
+use super::port_provider;
 use super::reload::{LoadedTls, Reloading, identity_in};
 use super::{CERTIFICATE_FILE, CertificateError, KEY_FILE};
 
@@ -48,7 +48,7 @@ fn read(dir: &Path) -> Result<LoadedTls<TlsAcceptor>, CertificateError> {
     };
     let own = identity_in(dir, chain, key)?;
     let validity = Validity::of_chain(&own.cert, &[]);
-    let mut config = ServerConfig::builder_with_provider(crypto_provider())
+    let mut config = ServerConfig::builder_with_provider(port_provider())
         .with_safe_default_protocol_versions()
         .map_err(|error| CertificateError::new(dir, &error))?
         .with_no_client_auth()

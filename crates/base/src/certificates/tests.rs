@@ -53,7 +53,7 @@ async fn only_nodes_with_the_same_ca_can_connect() {
 
 #[tokio::test]
 async fn nodes_agree_on_the_cheapest_key_exchange() {
-    let config = PeerTlsConfig::new(throwaway::configs(peer_provider()).unwrap());
+    let config = PeerTlsConfig::new(throwaway::configs(port_provider()).unwrap());
     let (client_io, server_io) = duplex(16 * 1024);
     let (client, _server) = tokio::try_join!(
         config.client.connect(ServerName::try_from("node").unwrap(), client_io),
