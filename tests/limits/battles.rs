@@ -12,6 +12,7 @@ use serverv2_machine::limits::{
     PRIVATE_ROOMS_PER_PLAYER_MAX, REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SECRET_IDS_MAX,
     SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
+use serverv2_service::rules_calls::{CALLS_PER_PACK_MAX, CHECK_WAIT_MAX};
 use serverv2_service::spectators::replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
 
 use super::{LimitRow, bytes, count, setting_default, time};
@@ -31,6 +32,8 @@ pub(super) fn rows() -> Vec<LimitRow> {
             "1,260 for the same battle played on both clients",
             "the battle is aborted"),
         ("Options that a host sets, as JSON", bytes(OPTIONS_BYTES_MAX), "a few numbers", "`INVALID_CONFIG`"),
+        ("Checks of teams and options that a node runs at once for one pack", count(CALLS_PER_PACK_MAX), "each takes a millisecond", "further ones wait"),
+        ("Time for which such a check waits", time(CHECK_WAIT_MAX), "none", "the request fails, and can be repeated"),
         ("Sessions of a player", count(SESSIONS_PER_PLAYER_MAX), "one per tab and device", "the client is disconnected"),
         ("Correspondence battles of a player, and requests for them", count(CORRESPONDENCE_PER_PLAYER_MAX), "five to twenty", "`GAMES_FULL`"),
         ("External id of a player", bytes(EXTERNAL_ID_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),

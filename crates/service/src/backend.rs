@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
+use serverv2_battle::engine::TeamRejection;
 use serverv2_battle::replica::Replica;
 use serverv2_machine::{
     AbortBattle, AddTime, AssignedSeat, Assignment, AssignmentsView, ChangeWebhooks, Checkpoint,
@@ -43,8 +44,8 @@ pub struct WantedTerms<'a> {
 pub enum StartError {
     /// An earlier request with the same key asked for another battle.
     KeyReused,
-    /// This node has no pack yet.
-    NoPack,
+    /// This node has no pack yet, or cannot run its rules now.
+    Unavailable,
     /// The cluster does not offer the game.
     UnknownGame(UnknownGame),
     /// The pack has no such rule set, but has these.
@@ -174,13 +175,16 @@ impl Service {
     ) -> Result<StartBattle, StartError> {
         let active = self.active_pack(game).await.map_err(|error| match error {
             Error::UnknownGame(unknown) => StartError::UnknownGame(unknown),
-            _ => StartError::NoPack,
+            _ => StartError::Unavailable,
         })?;
         let unknown = || StartError::UnknownRuleSet(active.rule_set_ids());
         let terms =
             rule_set.parse().ok().and_then(|id| active.resolve(RuleSetChoice::Named(id)).ok());
-        let terms =
-            terms.ok_or_else(unknown)?.with_options(options).await.map_err(StartError::Options)?;
+        let terms = terms.ok_or_else(unknown)?.with_options(options).await;
+        let terms = terms.map_err(|error| match error {
+            Error::Config(why) => StartError::Options(why),
+            _ => StartError::Unavailable,
+        })?;
         if !terms.seats().contains(players.len()) {
             return Err(StartError::Seats(terms.seats()));
         }
@@ -192,12 +196,15 @@ impl Service {
         let mut seats = Vec::new();
         for (at, (Player { id, name, .. }, team)) in players.into_iter().enumerate() {
             let admitted = terms.admit(SubmittedTeam::named(id, &name, team), TeamPurpose::Battle);
-            let team = admitted.await.map_err(|error| StartError::Team(at, error.to_string()))?;
+            let team = admitted.await.map_err(|error| match error {
+                TeamRejection::Unchecked => StartError::Unavailable,
+                _ => StartError::Team(at, error.to_string()),
+            })?;
             let known = self.reports.ratings.stored_rating(id, &queue.rule_set).await;
             seats.push(AssignedSeat { player: id, name, team, known });
         }
         Ok(StartBattle {
-            seats: Seats::new(seats).ok_or(StartError::NoPack)?,
+            seats: Seats::new(seats).ok_or(StartError::Unavailable)?,
             pack: active.game.pack.clone(),
             queue,
             clocks: terms.clocks(),

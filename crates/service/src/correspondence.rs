@@ -102,7 +102,7 @@ impl Correspondent<'_> {
         let resolved = match &opponent {
             WantedOpponent::Invited => resolved.with_options(Some(wanted.options)).await,
             _ if wanted.seats.is_some() || !wanted.options.is_null() => {
-                Err("Only an invitation can have `seats` and `options`.".to_owned())
+                Err(Error::Config("Only an invitation can have `seats` and `options`.".to_owned()))
             }
             WantedOpponent::Inviter(host) => {
                 let offered =
@@ -110,8 +110,7 @@ impl Correspondent<'_> {
                 resolved.with_stored(&offered.value.unwrap_or_default()).await
             }
             WantedOpponent::Anyone => Ok(resolved.with_rematch(rematch.as_ref())),
-        };
-        let resolved = resolved.map_err(Error::Config)?;
+        }?;
         let team = resolved.admit(candidate, TeamPurpose::Battle).await.map_err(Error::Team)?;
         socket.check_range(resolved.seats()).map_err(Error::CannotShow)?;
         let terms = Added(match opponent {

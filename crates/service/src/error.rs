@@ -11,7 +11,7 @@ pub const GAME_RETIRED: &str = "This game is no longer offered.";
 /// The error of a player's request.
 #[derive(Debug)]
 pub enum Error {
-    /// There was no quorum in time, or the battle's worker is too busy. The request may have taken effect, and a retry
+    /// There was no quorum in time, or the battle's worker or the rules are too busy. The request may have taken effect, and a retry
     /// with the same key is safe.
     Unavailable,
     /// The state machine has rejected the command, or would reject it. Nothing changed.

@@ -26,6 +26,7 @@ pub mod private_rooms;
 mod recheck;
 pub mod rematches;
 mod revoked;
+pub mod rules_calls;
 mod serving;
 pub mod sessions;
 pub mod sockets;
@@ -53,6 +54,7 @@ pub use self::commit::{COMMIT_TIMEOUT, Request, Responder};
 use self::dispatcher::Dispatcher;
 pub use self::error::{Error, GAME_RETIRED};
 use self::private_rooms::guesses::RoomCodeGuesses;
+use self::rules_calls::RulesCalls;
 use self::sessions::LocalSessions;
 use self::spectators::Spectators;
 
@@ -70,6 +72,7 @@ pub struct Service {
     pub delivered: watch::Receiver<u64>,
     settings: Arc<Settings>,
     engines: Engines,
+    rules_calls: Arc<RulesCalls>,
     reports: Arc<LocalReports>,
     codes: Arc<CodeKey>,
     tokens: Arc<TokenKeys>,
@@ -124,6 +127,7 @@ impl Service {
             delivered: delivered.clone(),
             settings: Arc::new(settings),
             engines,
+            rules_calls: Arc::default(),
             reports,
             codes,
             tokens,

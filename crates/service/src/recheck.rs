@@ -151,7 +151,11 @@ impl Service {
         let terms = active.resolve(ticket.choice).map_err(|it| it.to_string())?;
         let (terms, size) = match (&ticket.rematch, &ticket.invitation) {
             (Some(it), _) => (terms.with_rematch(Some(it)), Some(it.players.count())),
-            (None, Some(it)) => (terms.with_stored(it).await?, Some(it.seats.max())),
+            (None, Some(it)) => match terms.with_stored(it).await {
+                Ok(terms) => (terms, Some(it.seats.max())),
+                Err(Error::Config(why)) => return Err(why),
+                Err(_) => return Err(TeamRejection::Unchecked.to_string()),
+            },
             (None, None) => (terms, None),
         };
         let team = terms

@@ -15,14 +15,16 @@ use serverv2_machine::{
     Clocks, Game, Grace, Machine, PackRef, PacksView, QueueConfig, Rematch, RoomRules,
     RuleSetChoice, RuleSetId, SeatRange, Terms, UnknownGame,
 };
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
+use crate::rules_calls::{CHECK_WAIT_MAX, RulesCalls};
 use crate::{Error, Service};
 
 /// How long a player waits for a new cluster's rules to be stored, and the polling interval.
 const PACK_UPLOAD_TIMEOUT: Duration = Duration::from_secs(3);
 const PACK_UPLOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Time for which a request waits behind others while a pack is loaded.
+const LOAD_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Maximum time in milliseconds for which an animation pauses the clocks (docs/protocol §5.8).
 const ANIMATION_MAX_MS: u32 = 20_000;
 
@@ -34,6 +36,7 @@ pub(crate) struct ActivePack {
     is_only_game: bool,
     pub(crate) engine: Arc<dyn BattleEngine>,
     settings: Arc<Settings>,
+    calls: Arc<RulesCalls>,
 }
 
 /// A rule set of the active pack, with valid options.
@@ -74,6 +77,14 @@ impl ActivePack {
         Ok(ResolvedTerms { active: self, choice, rule_set, options: None })
     }
 
+    /// Runs a check in the pack's rules. Returns `None` if they are too busy.
+    async fn check<T: Send + 'static>(
+        &self,
+        check: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        self.calls.run(&self.game.pack, CHECK_WAIT_MAX, check).await
+    }
+
     /// Whether the pack is played with the built-in game's clients.
     fn has_battle_wire(&self) -> bool {
         self.engine.team_format().has_battle_wire()
@@ -81,15 +92,15 @@ impl ActivePack {
 }
 
 impl ResolvedTerms<'_> {
-    /// Sets the options that a client has sent. The error says what is wrong with them.
-    pub(crate) async fn with_options(self, options: Option<&Json>) -> Result<Self, String> {
+    /// Sets the options that a client has sent. [`Error::Config`] says what is wrong with them.
+    pub(crate) async fn with_options(self, options: Option<&Json>) -> Result<Self, Error> {
         let default = |(name, schema): (&String, &Json)| (name.clone(), schema["default"].clone());
         let defaults: Map<String, Json> = self.rule_set.options().iter().map(default).collect();
         let mut values = defaults.clone();
         match options.unwrap_or(&Json::Null) {
             Json::Null => {}
             Json::Object(given) => values.extend(given.clone()),
-            _ => return Err("The options must be an object.".to_owned()),
+            _ => return Err(Error::Config("The options must be an object.".to_owned())),
         }
         if values == defaults {
             return Ok(Self { options: None, ..self });
@@ -97,21 +108,21 @@ impl ResolvedTerms<'_> {
         let values = Json::from(values);
         let text = values.to_string();
         if defaults.is_empty() {
-            return Err("This rule set has no options.".to_owned());
+            return Err(Error::Config("This rule set has no options.".to_owned()));
         }
         if text.len() > OPTIONS_BYTES_MAX {
-            return Err(format!(
+            return Err(Error::Config(format!(
                 "The options must have at most {OPTIONS_BYTES_MAX} bytes of JSON."
-            ));
+            )));
         }
         let (engine, rule_set) = (self.active.engine.clone(), self.rule_set.clone());
-        let checked = spawn_blocking(move || engine.check_options(&values, &rule_set)).await;
-        checked.map_err(|error| error.to_string())??;
+        let checked = self.active.check(move || engine.check_options(&values, &rule_set)).await;
+        checked.ok_or(Error::Unavailable)?.map_err(Error::Config)?;
         Ok(Self { options: Some(text.into()), ..self })
     }
 
     /// Sets the options of a private room or an invitation, which may have been checked for an earlier pack.
-    pub(crate) async fn with_stored(self, stored: &Terms) -> Result<Self, String> {
+    pub(crate) async fn with_stored(self, stored: &Terms) -> Result<Self, Error> {
         let options = stored.options.as_deref().and_then(|it| serde_json::from_str(it).ok());
         Ok(Self { options: stored.options.clone(), ..self.with_options(options.as_ref()).await? })
     }
@@ -216,8 +227,7 @@ impl ResolvedTerms<'_> {
         if !self.active.game.pack.is_scripted() {
             return admit();
         }
-        let failed = |_| Err(TeamRejection::Rules("The rules can't read this team".to_owned()));
-        spawn_blocking(admit).await.unwrap_or_else(failed)
+        self.active.check(admit).await.unwrap_or(Err(TeamRejection::Unchecked))
     }
 }
 
@@ -251,10 +261,13 @@ impl Service {
             self.engines.get(&game.pack)
         } else {
             let (engines, pack) = (self.engines.clone(), game.pack.clone());
-            spawn_blocking(move || engines.get(&pack)).await.ok().flatten()
+            self.rules_calls
+                .run(&game.pack, LOAD_WAIT_MAX, move || engines.get(&pack))
+                .await
+                .flatten()
         };
         let (engine, settings) = (engine.ok_or(Error::NoPack)?, self.settings.clone());
-        Ok(ActivePack { game, is_only_game, engine, settings })
+        Ok(ActivePack { game, is_only_game, engine, settings, calls: self.rules_calls.clone() })
     }
 
     /// Waits briefly until a new cluster's rules are in its Raft log.

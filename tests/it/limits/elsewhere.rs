@@ -104,6 +104,11 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "exceeding_input_limit_aborts_battle",
     ),
     ("Options that a host sets, as JSON", "seats.test.mjs"),
+    (
+        "Checks of teams and options that a node runs at once for one pack",
+        "stuck_calls_of_one_pack_leave_threads_for_another",
+    ),
+    ("Time for which such a check waits", "games-apart.test.mjs"),
     ("Players blocked by one player", "blocks_per_player_are_limited"),
     (
         "Failed attempts for one verification code",

@@ -21,7 +21,8 @@ const MISTAKES = `while (choice === 'loop');
 async function twoGames(t, env) {
   const PACKS_DIR = temporary()
   const rules = readFileSync(join(lettersPack({ dir: join(PACKS_DIR, 'letters') }), 'rules.js'), 'utf8')
-  const files = { 'pack.json': '{"id": "stuck", "rules": "rules.js"}', 'rules.js': rules.replace('if (choice.wave)', MISTAKES) }
+  const stuck = rules.replace('if (choice.wave)', MISTAKES).replace('save:', "checkTeam(team) { while (team === 'loop'); },\n  $&")
+  const files = { 'pack.json': '{"id": "stuck", "rules": "rules.js"}', 'rules.js': stuck }
   writeFiles(files, lettersPack({ dir: join(PACKS_DIR, 'stuck') }))
   const { node, stop } = await startServer({ ...STEADY, ...UNLIMITED, RATE_LIMIT_AUTH: '0', PACKS_DIR, ...env })
   t.after(() => (closeAll(), stop()))
@@ -74,4 +75,14 @@ test('a game starts and goes on while the processes of another are ended for the
   const [cy] = await meet('letters')
   await cy.choose('win')
   for (const player of [ann, cy]) assert.equal((await player.hears('BATTLE_END')).data.winner, player.id)
+})
+
+test('a game admits players while another refuses those who wait behind a looping checkTeam', async t => {
+  const { node, meet } = await twoGames(t)
+  const players = await writers(...Array(24).fill(node))
+  /** @type {any[]} */
+  const answers = []
+  for (const { socket } of players) socket.emit('joinMatchmaking', { game: 'stuck', ruleSetId: 'live', team: 'loop' }, it => answers.push(it))
+  await meet('letters')
+  await until('a refusal that can be retried', () => answers.some(it => it.details === 'Failed to add to matchmaking queue'))
 })

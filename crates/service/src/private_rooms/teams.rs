@@ -129,7 +129,7 @@ impl ActivePack {
         }
         let terms = self.resolve(RuleSetChoice::Named(rule_set.clone()));
         let terms = terms.or_else(|_| self.resolve(RuleSetChoice::Default)).map_err(Error::Team)?;
-        let (terms, _) = terms.with_options(options).await.map_err(Error::Config)?.for_room();
+        let (terms, _) = terms.with_options(options).await?.for_room();
         socket.check_range(terms.seats).map_err(Error::CannotShow)?;
         Ok(terms)
     }
@@ -162,5 +162,5 @@ async fn terms_of<'a>(
 ) -> Result<ResolvedTerms<'a>, Error> {
     let terms =
         active.resolve(RuleSetChoice::Named(room.config.rule_set.clone())).map_err(Error::Team)?;
-    terms.with_stored(&room.config.terms).await.map_err(Error::Config)
+    terms.with_stored(&room.config.terms).await
 }

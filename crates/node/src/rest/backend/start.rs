@@ -136,7 +136,7 @@ impl StartForm {
 fn start_error(error: StartError) -> ApiError {
     match error {
         StartError::KeyReused => idempotency::reused(),
-        StartError::NoPack => ApiError::unavailable(),
+        StartError::Unavailable => ApiError::unavailable(),
         StartError::UnknownGame(unknown) => unknown.into(),
         StartError::NoPlayer(at) => request::no_player(&format!("players[{at}]")),
         StartError::UnknownRuleSet(known) => {
