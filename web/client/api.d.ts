@@ -13,6 +13,10 @@ export type Options = {
      */
     playerId: string;
     /**
+     * The game of each start that names none. Defaults to the server's default game.
+     */
+    game?: string;
+    /**
      * Identifies one tab or process of this player. A client that reconnects with the same
      * session ID resumes its battle.
      */
@@ -77,6 +81,10 @@ export type Clock = {
     isHidden?: boolean;
 };
 export type RoomOptions = {
+    /**
+     * Defaults to the client's. Only `createRoom` reads it.
+     */
+    game?: string;
     /**
      * Defaults to the pack's default rule set.
      */
@@ -208,6 +216,7 @@ export type Offer = {
  * @typedef {object} Options
  * @property {string | string[]} url The server's URL, including any path prefix, or the URLs of its nodes.
  * @property {string} playerId The player's ID.
+ * @property {string} [game] The game of each start that names none. Defaults to the server's default game.
  * @property {string} [sessionId] Identifies one tab or process of this player. A client that reconnects with the same
  *   session ID resumes its battle.
  * @property {boolean} [takeOver] Whether `connect` continues the player's battle, private room or search from any other
@@ -237,6 +246,7 @@ export type Offer = {
  */
 /**
  * @typedef {object} RoomOptions The settings of a private room.
+ * @property {string} [game] Defaults to the client's. Only `createRoom` reads it.
  * @property {string} [ruleSetId] Defaults to the pack's default rule set.
  * @property {string} [password] Needed to join the room, which then accepts no spectators. An empty one removes it.
  * @property {Record<string, unknown>} [options] Values for the rule set's options. Those that it lacks have their defaults.

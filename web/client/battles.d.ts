@@ -28,9 +28,10 @@ export declare function missedResult(state: State, snapshot?: Snapshot): End;
 /** Names the current battle, if its ID is not known yet. @param {State} state @param {string | undefined} id */
 export declare function identify(state: State, id: string | undefined): State;
 export declare const battleTransitions: {
-    /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string }} battle @returns {State} */
-    seated(state: State, { id }: {
+    /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string, game?: string }} battle @returns {State} */
+    seated(state: State, { id, game }: {
         id?: string;
+        game?: string;
     }): State;
     /** A sync has found the player's battle running. @param {State} state @param {Snapshot} snapshot @returns {State} */
     resumed(state: State, { view, sequence }: Snapshot): State;

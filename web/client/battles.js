@@ -163,9 +163,9 @@ function noteStanding(state, { playerId, hasLeft, isOut = false }) {
 }
 
 export const battleTransitions = {
-  /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string }} battle @returns {State} */
-  seated(state, { id }) {
-    const fresh = update(state, 'battle', { isStreamed: false, ownClock: undefined, isSurrendering: false })
+  /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string, game?: string }} battle @returns {State} */
+  seated(state, { id, game }) {
+    const fresh = update(state, 'battle', { match: { id, game }, isStreamed: false, ownClock: undefined, isSurrendering: false })
     const unprompted = nextDecision(fresh, { offer: undefined, settled: undefined, history: NONE })
     // A battle that the game's backend has started takes the player out of their private room.
     const { current: room, isFetched } = state.room

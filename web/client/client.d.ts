@@ -15,7 +15,7 @@ export { claimGuest, createGuest, rename } from './guests.js';
 export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js';
 export { clocksOf } from './status.js';
 export { isForm } from './util.js';
-export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
+export { games, leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
 export type Battle = import('./api.js').Battle;
 export type Clock = import('./api.js').Clock;
 export type End = import('./api.js').End;
@@ -62,7 +62,7 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {typeof Io} io The `io` function of socket.io-client 4.
      * @param {Options} options
      */
-    constructor(io: typeof Io, { url, playerId, sessionId, takeOver, yields, token, refreshToken, protect, assign, language, }: Options);
+    constructor(io: typeof Io, { url, playerId, game, sessionId, takeOver, yields, token, refreshToken, protect, assign, language, }: Options);
     /** All that a user interface shows. It is replaced on each change, and never mutated. @returns {Status<Rules, Messages>} */
     get status(): Status<Rules, Messages>;
     /**

@@ -21,7 +21,7 @@ export { claimGuest, createGuest, rename } from './guests.js'
 export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js'
 export { clocksOf } from './status.js'
 export { isForm } from './util.js'
-export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
+export { games, leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
 const DOUBLE_CLICK_MS = 1_000
 
@@ -55,6 +55,7 @@ export class BattleClient {
   /** The player's correspondence battles. @type {Correspondence<Rules>} */
   correspondence
   #session
+  #game
   /** The last battle that the player has given up, and when. @type {{ id: string, at: number } | undefined} */
   #surrendered
   #store = new StatusStore()
@@ -70,6 +71,7 @@ export class BattleClient {
     {
       url,
       playerId,
+      game,
       sessionId,
       takeOver = !sessionId,
       yields = false,
@@ -83,12 +85,14 @@ export class BattleClient {
     this.token = token
     this.refreshToken = refreshToken
     this.playerId = playerId
+    this.#game = game
     /** It changes if the client takes over another session. */
     this.sessionId = sessionId ?? randomId()
     const isHeard = (/** @type {string} */ name) => Boolean(this.#listeners.get(name)?.size)
     const login = new Login(this, { protect, language, isHeard, emit: (name, argument) => this.#emit(name, [argument]) })
     const session = new Session(io, this, {
       url,
+      game,
       assign,
       takeOver,
       yields,
@@ -184,7 +188,8 @@ export class BattleClient {
     const [session, request] = [this.#session, { ...wrapped(given[0]), ...given[1], id: this.playerId }]
     // This rejects. A request that is refused must not be sent after the next `connect`.
     if (session.state.closed) await session.connection.ready.promise
-    session.dispatch({ type: 'joining', request, ruleSetId: given[1]?.ruleSetId, rematchOf: given[1]?.rematchOf })
+    const { game = this.#game, ruleSetId, rematchOf } = given[1] ?? {}
+    session.dispatch({ type: 'joining', request, game, ruleSetId, rematchOf })
     const wanted = () => session.state.search.request === request && session.state.search.phase === 'joining'
     try {
       if (session.state.room.isInherited) await this.#leaveInheritedRoom()
@@ -295,7 +300,7 @@ export class BattleClient {
    */
   async createRoom(options = {}) {
     await this.#leaveInheritedRoom()
-    await this.#session.ask('createPrivateRoom', { config: { ...configOf(options), autoStart: options.autoStart } })
+    await this.#session.ask('createPrivateRoom', { config: { ...configOf(options), game: options.game, autoStart: options.autoStart } })
     return await this.#enteredRoom()
   }
 

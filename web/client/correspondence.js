@@ -132,7 +132,7 @@ export class Correspondence {
     })
   }
 
-  /** @param {unknown} team @param {{ ruleSetId?: string, invite?: boolean, invitation?: string, rematchOf?: string }} request */
+  /** @param {unknown} team @param {{ game?: string, ruleSetId?: string, invite?: boolean, invitation?: string, rematchOf?: string }} request */
   async #post(team, request) {
     const posted = await this.#client.ask('requestCorrespondence', { ...request, team: bareTeam(team) })
     await this.list().catch(ignore)

@@ -3,7 +3,7 @@
 /** @import { State } from './state.js' */
 /** @import { Status } from './status.js' */
 
-import { activeBattle, isSameBattle } from './state.js'
+import { activeBattle, gameOf, isSameBattle } from './state.js'
 import { clockOf, NONE } from './status.js'
 
 /** A smaller change of a clock is not emitted. */
@@ -34,6 +34,7 @@ export function statusOf({
     room: room.current,
     wasKicked: room.why === 'kicked',
     battle: current,
+    game: current?.id && gameOf({ battle, room, correspondence, rematchOffers }, current.id),
     isCorrespondence: Boolean(current) && battle.isCorrespondence,
     keepsSeats: Boolean(current) && battle.keepsSeats,
     seat: place === -1 ? undefined : place,

@@ -109,6 +109,8 @@ export type TeamOf<Rules> = Rules extends BuiltIn
 type Wrapped<Team> = Team extends { team: unknown } ? { team: Team } : Team
 
 export interface JoinOptions {
+  /** Defaults to the client's game. A rematch keeps its own. */
+  game?: string
   /** The rule set to queue for. Defaults to the pack's default rule set. */
   ruleSetId?: string
   /** The ID of an ended battle, to offer or accept its rematch in place of a battle against anyone. */

@@ -9,6 +9,7 @@
 /** @typedef {import('./logins.js').Account} Account */
 /** @typedef {import('./client.js').End} End */
 /** @typedef {import('./game.js').Form} Form */
+/** @typedef {import('./resources.js').Game} Game */
 /** @typedef {import('./resources.js').Leaderboard} Leaderboard */
 /** @typedef {import('./resources.js').LiveBattle} LiveBattle */
 /** @typedef {import('./resources.js').RatedBattle} RatedBattle */
@@ -29,6 +30,7 @@ export type Correspondence = import('./protocol.js').Correspondence;
 export type Account = import('./logins.js').Account;
 export type End = import('./client.js').End;
 export type Form = import('./game.js').Form;
+export type Game = import('./resources.js').Game;
 export type Leaderboard = import('./resources.js').Leaderboard;
 export type LiveBattle = import('./resources.js').LiveBattle;
 export type RatedBattle = import('./resources.js').RatedBattle;
@@ -38,7 +40,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = import('./
 import { BattleClient as Client } from './client.js';
 export { BattleError, claimGuest, clocksOf, createGuest, isForm, rename } from './client.js';
 export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js';
-export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
+export { games, leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
 /**
  * A client for one player that connects with the `socket.io-client` package.
  * @template [Rules=BuiltIn] The type of the game's rules, for scripted rules.

@@ -8,6 +8,7 @@
 /** @typedef {import('./logins.js').Account} Account */
 /** @typedef {import('./client.js').End} End */
 /** @typedef {import('./game.js').Form} Form */
+/** @typedef {import('./resources.js').Game} Game */
 /** @typedef {import('./resources.js').Leaderboard} Leaderboard */
 /** @typedef {import('./resources.js').LiveBattle} LiveBattle */
 /** @typedef {import('./resources.js').RatedBattle} RatedBattle */
@@ -25,7 +26,7 @@ import { BattleClient as Client } from './client.js'
 
 export { BattleError, claimGuest, clocksOf, createGuest, isForm, rename } from './client.js'
 export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js'
-export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
+export { games, leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
 /**
  * A client for one player that connects with the `socket.io-client` package.

@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of logins.js
 import type { Tokens } from './guests.js';
-import type { LanguageOption, Urls } from './rest.js';
+import type { GameOptions, LanguageOption, Urls } from './rest.js';
 export type Account = {
     playerId: string;
     name: string;
@@ -27,13 +27,13 @@ export declare function logIn(url: Urls, login: ExternalLogin | string, { langua
  * Has a code sent to an email address: with `playerId` for `bindEmail`, and otherwise for `logInByEmail`.
  * @param {Urls} url
  * @param {{ email: string, playerId?: string, token?: string }} player
- * @param {LanguageOption} [options]
+ * @param {GameOptions} [options] The email names that game.
  */
 export declare function sendEmailCode(url: Urls, { email, playerId, token }: {
     email: string;
     playerId?: string;
     token?: string;
-}, { language }?: LanguageOption): Promise<void>;
+}, { language, game }?: GameOptions): Promise<void>;
 /**
  * Binds an email address to a player, who gets new tokens.
  * @param {Urls} url

@@ -1,7 +1,7 @@
 // Players who can continue on another device: with a login from the game's own backend, or with an email address.
 
 /** @import { Tokens } from './guests.js' */
-/** @import { LanguageOption, Urls } from './rest.js' */
+/** @import { GameOptions, LanguageOption, Urls } from './rest.js' */
 
 import { recall, remember, requestTokens, tokensOf } from './guests.js'
 import { request, send } from './rest.js'
@@ -30,10 +30,11 @@ export async function logIn(url, login, { language } = {}) {
  * Has a code sent to an email address: with `playerId` for `bindEmail`, and otherwise for `logInByEmail`.
  * @param {Urls} url
  * @param {{ email: string, playerId?: string, token?: string }} player
- * @param {LanguageOption} [options]
+ * @param {GameOptions} [options] The email names that game.
  */
-export async function sendEmailCode(url, { email, playerId, token = playerId && recall(playerId)?.token }, { language } = {}) {
-  await send(url, 'POST', 'email/send-verification-code', { email, playerId, purpose: playerId ? 'bind' : 'recover' }, { language, token })
+export async function sendEmailCode(url, { email, playerId, token = playerId && recall(playerId)?.token }, { language, game } = {}) {
+  const body = { email, playerId, purpose: playerId ? 'bind' : 'recover' }
+  await send(url, 'POST', 'email/send-verification-code', body, { language, game, token })
 }
 
 /**

@@ -1,7 +1,7 @@
 // biome-ignore-all lint: made by tsc of reducer.js
 import type { Correspondence, PrivateRoom } from './protocol.js';
 import type { RoomState, State } from './state.js';
-import type { Closed } from './status.js';
+import type { Closed, Queue } from './status.js';
 export type Transitions = typeof transitions;
 export type Event = {
     [Type in keyof Transitions]: {
@@ -30,8 +30,9 @@ declare const transitions: {
             isLate: boolean;
         };
     }): State;
-    seated(state: State, { id }: {
+    seated(state: State, { id, game }: {
         id?: string;
+        game?: string;
     }): State;
     resumed(state: State, { view, sequence }: import("./battles.js").Snapshot): State;
     lastView(state: State, snapshot: import("./battles.js").Snapshot): State;
@@ -72,12 +73,10 @@ declare const transitions: {
         closed: Closed;
         keepQueue?: boolean;
     }, now: number): State;
-    /** @param {State} state @param {{ request: object, ruleSetId?: string, rematchOf?: string }} event */
-    joining: (state: State, { request, ruleSetId, rematchOf }: {
+    /** @param {State} state @param {Queue & { request: object }} event */
+    joining(state: State, { request, ...queue }: Queue & {
         request: object;
-        ruleSetId?: string;
-        rematchOf?: string;
-    }) => State;
+    }): State;
     /** @param {State} state @param {{ request: object }} event */
     joined: (state: State, { request }: {
         request: object;

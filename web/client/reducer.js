@@ -3,12 +3,12 @@
 
 /** @import { Correspondence, PrivateRoom, PrivateRoomNews } from './protocol.js' */
 /** @import { RoomState, Search, State } from './state.js' */
-/** @import { Closed } from './status.js' */
+/** @import { Closed, Queue } from './status.js' */
 
 import { battleEvents, battleTransitions, endOf, identify } from './battles.js'
 import { inEpoch } from './messages.js'
 import { nextDecision, promptEvents, promptTransitions } from './prompts.js'
-import { activeBattle, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
+import { activeBattle, gameOf, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
 import { NONE } from './status.js'
 
 /** @typedef {typeof transitions} Transitions */
@@ -21,8 +21,8 @@ const LEAVING = { phase: 'leaving' }
 /** Whether this client has asked for a ticket that the server may still have. @param {State} state */
 const hasOwnTicket = ({ search }) => search.phase !== 'none' && search.phase !== 'inherited'
 
-/** @param {string} [ruleSetId] @param {string} [rematchOf] */
-const queueOf = (ruleSetId, rematchOf) => ({ ruleSetId, ...(rematchOf && { rematchOf }) })
+/** @param {Queue} queue @returns {Queue} */
+const queueOf = ({ game, ruleSetId, rematchOf }) => ({ ruleSetId, ...(game && { game }), ...(rematchOf && { rematchOf }) })
 
 /** @param {State} state @param {Search} search @returns {State} */
 const withSearch = (state, search) => ({ ...state, search })
@@ -43,14 +43,12 @@ const serverEvents = {
   ...battleEvents,
   ...promptEvents,
 
-  /** @param {State} state @param {{ isQueued: boolean, ruleSetId?: string, rematchOf?: string, epoch?: string, isTakenOver: boolean }} session */
-  sessionOpened(state, { isQueued, ruleSetId, rematchOf, epoch, isTakenOver }) {
+  /** @param {State} state @param {Queue & { isQueued: boolean, epoch?: string, isTakenOver: boolean }} session */
+  sessionOpened(state, { isQueued, epoch, isTakenOver, ...queue }) {
     const isInherited = state.room.isInherited || isTakenOver
     const next = { ...update(inEpoch(state, epoch), 'room', { isInherited }), hasSession: true, rematchOffers: NONE }
     if (state.search.wasQueued) return withSearch(next, { ...state.search, isDropped: !isQueued })
-    return hasOwnTicket(state)
-      ? next
-      : withSearch(next, isQueued ? { phase: 'inherited', queue: queueOf(ruleSetId, rematchOf) } : NO_SEARCH)
+    return hasOwnTicket(state) ? next : withSearch(next, isQueued ? { phase: 'inherited', queue: queueOf(queue) } : NO_SEARCH)
   },
 
   rematchOffers: (state, { offers }) => ({ ...state, rematchOffers: offers.length > 0 ? offers : NONE }),
@@ -131,9 +129,11 @@ const transitions = {
     return { ...next, search, socket: { phase: 'closed', why: closed.code } }
   },
 
-  /** @param {State} state @param {{ request: object, ruleSetId?: string, rematchOf?: string }} event */
-  joining: (state, { request, ruleSetId, rematchOf }) =>
-    withSearch(state, { phase: 'joining', request, queue: queueOf(ruleSetId, rematchOf) }),
+  /** @param {State} state @param {Queue & { request: object }} event */
+  joining(state, { request, ...queue }) {
+    const game = queue.rematchOf ? gameOf(state, queue.rematchOf) : queue.game
+    return withSearch(state, { phase: 'joining', request, queue: queueOf({ ...queue, game }) })
+  },
 
   /** @param {State} state @param {{ request: object }} event */
   joined: (state, { request }) =>
@@ -209,7 +209,7 @@ export function stepsOf(state, name, argument) {
   const pendingEnd = phase === 'ending' && result ? [{ type: 'ended', result }] : []
   switch (name) {
     case 'matchSuccess':
-      return [...pendingEnd, { type: 'seated', id: argument.data?.roomId }]
+      return [...pendingEnd, { type: 'seated', id: argument.data?.roomId, game: argument.data?.game }]
     case 'privateRoomEvent': {
       if (argument.type !== 'roomUpdate') break
       const { battleRoomId, players } = /** @type {PrivateRoom} */ (argument.data)

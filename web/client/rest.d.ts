@@ -1,5 +1,5 @@
 // biome-ignore-all lint: made by tsc of rest.js
-import type { Leaderboard, LiveBattle, RatedBattle, Rating, RuleSet } from './resources.js';
+import type { Game, Leaderboard, LiveBattle, RatedBattle, Rating, RuleSet } from './resources.js';
 export type Urls = string | string[];
 export type LanguageOption = {
     /**
@@ -8,12 +8,16 @@ export type LanguageOption = {
      */
     language?: string;
 };
+export type GameOptions = LanguageOption & {
+    game?: string;
+};
 /** @typedef {string | string[]} Urls The server's URL, including any path prefix, or the URLs of its nodes. */
 /**
  * @typedef {object} LanguageOption
  * @property {string} [language] A language tag for the server's texts and guest names: Chinese for `zh`, and otherwise
  *   English. Defaults to the user's language.
  */
+/** @typedef {LanguageOption & { game?: string }} GameOptions Without `game`, the server's default game is meant. */
 /** Returns the language of the browser or the process. */
 export declare const userLanguage: () => string;
 /**
@@ -28,11 +32,11 @@ export declare function withTimeout<Result>(ms: number, send: (signal: AbortSign
  * serve it, the next one gets it.
  * @param {Urls} url
  * @param {string} path The path below `/api/v1/`.
- * @param {LanguageOption & { query?: Record<string, number | boolean | undefined>, init?: RequestInit, timeout?: number }} options
+ * @param {GameOptions & { query?: Record<string, number | boolean | undefined>, init?: RequestInit, timeout?: number }} options
  *   `timeout` is for each node. Without it, the last one can take any time.
  * @returns {Promise<any>}
  */
-export declare function request(url: Urls, path: string, { language, query, init, timeout }: LanguageOption & {
+export declare function request(url: Urls, path: string, { language, game, query, init, timeout }: GameOptions & {
     query?: Record<string, number | boolean | undefined>;
     init?: RequestInit;
     timeout?: number;
@@ -43,28 +47,35 @@ export declare function request(url: Urls, path: string, { language, query, init
  * @param {string} method
  * @param {string} path
  * @param {object} body
- * @param {LanguageOption & { token?: string, headers?: Record<string, string>, timeout?: number }} options
+ * @param {GameOptions & { token?: string, headers?: Record<string, string>, timeout?: number }} options
  */
-export declare function send(url: Urls, method: string, path: string, body: object, { language, token, headers, timeout }: LanguageOption & {
+export declare function send(url: Urls, method: string, path: string, body: object, { language, game, token, headers, timeout }: GameOptions & {
     token?: string;
     headers?: Record<string, string>;
     timeout?: number;
 }): Promise<any>;
 /**
- * Lists the rule sets of the active pack. Pass the `id` of one to `join` or `createRoom`.
+ * Lists the server's games. Pass the `id` of one as the option `game`.
  * @param {Urls} url
  * @param {LanguageOption} [options]
+ * @returns {Promise<Game[]>}
+ */
+export declare function games(url: Urls, { language }?: LanguageOption): Promise<Game[]>;
+/**
+ * Lists a game's rule sets. Pass the `id` of one to `join` or `createRoom`.
+ * @param {Urls} url
+ * @param {GameOptions} [options]
  * @returns {Promise<RuleSet[]>}
  */
-export declare function ruleSets(url: Urls, { language }?: LanguageOption): Promise<RuleSet[]>;
+export declare function ruleSets(url: Urls, { language, game }?: GameOptions): Promise<RuleSet[]>;
 /**
  * Gets one rule set, with its rules as sentences.
  * @param {Urls} url
  * @param {string} id
- * @param {LanguageOption} [options]
+ * @param {GameOptions} [options]
  * @returns {Promise<RuleSet & { isEloEnabled: boolean, rules: string[] }>}
  */
-export declare function ruleSet(url: Urls, id: string, { language }?: LanguageOption): Promise<RuleSet & {
+export declare function ruleSet(url: Urls, id: string, { language, game }?: GameOptions): Promise<RuleSet & {
     isEloEnabled: boolean;
     rules: string[];
 }>;
@@ -72,20 +83,20 @@ export declare function ruleSet(url: Urls, id: string, { language }?: LanguageOp
  * Lists a player's ratings, highest first: one for each rule set in which they have finished a battle from the queue.
  * @param {Urls} url
  * @param {string} playerId
- * @param {LanguageOption} [options]
+ * @param {GameOptions} [options]
  * @returns {Promise<Rating[]>}
  */
-export declare function ratings(url: Urls, playerId: string, { language }?: LanguageOption): Promise<Rating[]>;
+export declare function ratings(url: Urls, playerId: string, { language, game }?: GameOptions): Promise<Rating[]>;
 /**
  * Lists a player's latest rated battles in a rule set, newest first.
  * @param {Urls} url
  * @param {string} playerId
  * @param {string} ruleSetId
- * @param {LanguageOption & { limit?: number, token?: string }} [options] `limit` is at most 100, and defaults to 20.
+ * @param {GameOptions & { limit?: number, token?: string }} [options] `limit` is at most 100, and defaults to 20.
  *   Without the player's `token`, an unlisted battle has no `battle_id`.
  * @returns {Promise<RatedBattle[]>}
  */
-export declare function ratingHistory(url: Urls, playerId: string, ruleSetId: string, { language, limit, token }?: LanguageOption & {
+export declare function ratingHistory(url: Urls, playerId: string, ruleSetId: string, { language, game, limit, token }?: GameOptions & {
     limit?: number;
     token?: string;
 }): Promise<RatedBattle[]>;
@@ -93,17 +104,17 @@ export declare function ratingHistory(url: Urls, playerId: string, ruleSetId: st
  * Gets a page of a rule set's leaderboard.
  * @param {Urls} url
  * @param {string} ruleSetId
- * @param {LanguageOption & { limit?: number, offset?: number }} [options] `limit` is at most 100, and defaults to 50.
+ * @param {GameOptions & { limit?: number, offset?: number }} [options] `limit` is at most 100, and defaults to 50.
  * @returns {Promise<Leaderboard>}
  */
-export declare function leaderboard(url: Urls, ruleSetId: string, { language, limit, offset }?: LanguageOption & {
+export declare function leaderboard(url: Urls, ruleSetId: string, { language, game, limit, offset }?: GameOptions & {
     limit?: number;
     offset?: number;
 }): Promise<Leaderboard>;
 /**
  * Lists up to 100 running battles that anyone may `watch`.
  * @param {Urls} url
- * @param {LanguageOption} [options]
+ * @param {GameOptions} [options]
  * @returns {Promise<LiveBattle[]>}
  */
-export declare function liveBattles(url: Urls, { language }?: LanguageOption): Promise<LiveBattle[]>;
+export declare function liveBattles(url: Urls, { language, game }?: GameOptions): Promise<LiveBattle[]>;

@@ -1,6 +1,6 @@
 // Requests to the REST API, and the lookups that need no token.
 
-/** @import { Leaderboard, LiveBattle, RatedBattle, Rating, RuleSet } from './resources.js' */
+/** @import { Game, Leaderboard, LiveBattle, RatedBattle, Rating, RuleSet } from './resources.js' */
 
 import { BattleError } from './error.js'
 import { nodesOf, noteOutcome } from './nodes.js'
@@ -18,6 +18,8 @@ const NOT_SERVED = [502, 503, 504]
  * @property {string} [language] A language tag for the server's texts and guest names: Chinese for `zh`, and otherwise
  *   English. Defaults to the user's language.
  */
+
+/** @typedef {LanguageOption & { game?: string }} GameOptions Without `game`, the server's default game is meant. */
 
 /** Returns the language of the browser or the process. */
 export const userLanguage = () => globalThis.navigator?.language ?? new Intl.DateTimeFormat().resolvedOptions().locale
@@ -43,12 +45,12 @@ export async function withTimeout(ms, send) {
  * serve it, the next one gets it.
  * @param {Urls} url
  * @param {string} path The path below `/api/v1/`.
- * @param {LanguageOption & { query?: Record<string, number | boolean | undefined>, init?: RequestInit, timeout?: number }} options
+ * @param {GameOptions & { query?: Record<string, number | boolean | undefined>, init?: RequestInit, timeout?: number }} options
  *   `timeout` is for each node. Without it, the last one can take any time.
  * @returns {Promise<any>}
  */
-export async function request(url, path, { language = userLanguage(), query, init, timeout }) {
-  const given = Object.entries({ ...query, lang: language }).filter(([, value]) => value !== undefined)
+export async function request(url, path, { language = userLanguage(), game, query, init, timeout }) {
+  const given = Object.entries({ ...query, ...(game && { game }), lang: language }).filter(([, value]) => value !== undefined)
   const [nodes, what] = [nodesOf(url), path.replace(/^auth\//, '')]
   /** @type {BattleError | undefined} */
   let refusal
@@ -77,43 +79,53 @@ export async function request(url, path, { language = userLanguage(), query, ini
  * @param {string} method
  * @param {string} path
  * @param {object} body
- * @param {LanguageOption & { token?: string, headers?: Record<string, string>, timeout?: number }} options
+ * @param {GameOptions & { token?: string, headers?: Record<string, string>, timeout?: number }} options
  */
-export function send(url, method, path, body, { language, token, headers, timeout }) {
+export function send(url, method, path, body, { language, game, token, headers, timeout }) {
   const all = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }), ...headers }
-  return request(url, path, { language, timeout, init: { method, headers: all, body: JSON.stringify(body) } })
+  return request(url, path, { language, game, timeout, init: { method, headers: all, body: JSON.stringify(body) } })
 }
 
 /**
- * Lists the rule sets of the active pack. Pass the `id` of one to `join` or `createRoom`.
+ * Lists the server's games. Pass the `id` of one as the option `game`.
  * @param {Urls} url
  * @param {LanguageOption} [options]
+ * @returns {Promise<Game[]>}
+ */
+export async function games(url, { language } = {}) {
+  return await request(url, 'games', { language })
+}
+
+/**
+ * Lists a game's rule sets. Pass the `id` of one to `join` or `createRoom`.
+ * @param {Urls} url
+ * @param {GameOptions} [options]
  * @returns {Promise<RuleSet[]>}
  */
-export async function ruleSets(url, { language } = {}) {
-  return await request(url, 'rulesets', { language })
+export async function ruleSets(url, { language, game } = {}) {
+  return await request(url, 'rulesets', { language, game })
 }
 
 /**
  * Gets one rule set, with its rules as sentences.
  * @param {Urls} url
  * @param {string} id
- * @param {LanguageOption} [options]
+ * @param {GameOptions} [options]
  * @returns {Promise<RuleSet & { isEloEnabled: boolean, rules: string[] }>}
  */
-export async function ruleSet(url, id, { language } = {}) {
-  return await request(url, `rulesets/${encodeURIComponent(id)}`, { language })
+export async function ruleSet(url, id, { language, game } = {}) {
+  return await request(url, `rulesets/${encodeURIComponent(id)}`, { language, game })
 }
 
 /**
  * Lists a player's ratings, highest first: one for each rule set in which they have finished a battle from the queue.
  * @param {Urls} url
  * @param {string} playerId
- * @param {LanguageOption} [options]
+ * @param {GameOptions} [options]
  * @returns {Promise<Rating[]>}
  */
-export async function ratings(url, playerId, { language } = {}) {
-  return await request(url, `elo/player/${encodeURIComponent(playerId)}`, { language })
+export async function ratings(url, playerId, { language, game } = {}) {
+  return await request(url, `elo/player/${encodeURIComponent(playerId)}`, { language, game })
 }
 
 /**
@@ -121,14 +133,15 @@ export async function ratings(url, playerId, { language } = {}) {
  * @param {Urls} url
  * @param {string} playerId
  * @param {string} ruleSetId
- * @param {LanguageOption & { limit?: number, token?: string }} [options] `limit` is at most 100, and defaults to 20.
+ * @param {GameOptions & { limit?: number, token?: string }} [options] `limit` is at most 100, and defaults to 20.
  *   Without the player's `token`, an unlisted battle has no `battle_id`.
  * @returns {Promise<RatedBattle[]>}
  */
-export async function ratingHistory(url, playerId, ruleSetId, { language, limit, token } = {}) {
+export async function ratingHistory(url, playerId, ruleSetId, { language, game, limit, token } = {}) {
   const path = `elo/player/${encodeURIComponent(playerId)}/${encodeURIComponent(ruleSetId)}/history`
   return await request(url, path, {
     language,
+    game,
     query: { limit },
     init: token ? { headers: { authorization: `Bearer ${token}` } } : undefined,
   })
@@ -138,19 +151,19 @@ export async function ratingHistory(url, playerId, ruleSetId, { language, limit,
  * Gets a page of a rule set's leaderboard.
  * @param {Urls} url
  * @param {string} ruleSetId
- * @param {LanguageOption & { limit?: number, offset?: number }} [options] `limit` is at most 100, and defaults to 50.
+ * @param {GameOptions & { limit?: number, offset?: number }} [options] `limit` is at most 100, and defaults to 50.
  * @returns {Promise<Leaderboard>}
  */
-export async function leaderboard(url, ruleSetId, { language, limit, offset } = {}) {
-  return await request(url, `elo/leaderboard/${encodeURIComponent(ruleSetId)}`, { language, query: { limit, offset } })
+export async function leaderboard(url, ruleSetId, { language, game, limit, offset } = {}) {
+  return await request(url, `elo/leaderboard/${encodeURIComponent(ruleSetId)}`, { language, game, query: { limit, offset } })
 }
 
 /**
  * Lists up to 100 running battles that anyone may `watch`.
  * @param {Urls} url
- * @param {LanguageOption} [options]
+ * @param {GameOptions} [options]
  * @returns {Promise<LiveBattle[]>}
  */
-export async function liveBattles(url, { language } = {}) {
-  return await request(url, 'live-battles', { language, query: { scripted: true } })
+export async function liveBattles(url, { language, game } = {}) {
+  return await request(url, 'live-battles', { language, game, query: { scripted: true } })
 }

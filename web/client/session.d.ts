@@ -9,6 +9,7 @@ import { BattleError } from './error.js';
 export type Options = {
     url: string | string[];
     assign?: boolean;
+    game?: string;
     takeOver: boolean;
     yields: boolean;
     language: string;
@@ -35,7 +36,7 @@ export declare class Session {
         playerId: string;
         sessionId: string;
         token?: string;
-    }, { takeOver, yields, language, changed, heard, ...options }: Options);
+    }, { game, takeOver, yields, language, changed, heard, ...options }: Options);
     /** Applies an event of the server, and returns whether it concerns this client. @param {string} name @param {unknown} argument */
     hear(name: string, argument: unknown): boolean;
     /** @param {Event} event */

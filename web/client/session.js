@@ -20,6 +20,7 @@ import { ignore, isObject, pause } from './util.js'
  * @typedef {object} Options
  * @property {string | string[]} url
  * @property {boolean} [assign]
+ * @property {string} [game]
  * @property {boolean} takeOver
  * @property {boolean} yields
  * @property {string} language
@@ -63,7 +64,7 @@ export class Session {
    * @param {{ playerId: string, sessionId: string, token?: string }} client Its `sessionId` is replaced after a takeover.
    * @param {Options} options
    */
-  constructor(io, client, { takeOver, yields, language, changed, heard, ...options }) {
+  constructor(io, client, { game, takeOver, yields, language, changed, heard, ...options }) {
     this.state = initialState(client.playerId)
     this.#changed = changed
     this.#heard = heard
@@ -71,6 +72,7 @@ export class Session {
       handshake: sockets => ({
         playerId: client.playerId,
         sessionId: client.sessionId,
+        ...(game && { game }),
         lang: language,
         extended: true,
         steps: true,

@@ -154,6 +154,13 @@ export type BattleState = {
         at: number;
     };
     /**
+     * The last battle in which the player has been seated.
+     */
+    match?: {
+        id?: string;
+        game?: string;
+    };
+    /**
      * The battle in which the server has last said that the player has a seat.
      */
     seatedIn?: string;
@@ -287,6 +294,7 @@ export type CorrespondenceSeat = {
  * @property {Clock[]} clocks
  * @property {number} clocksAt
  * @property {{ snapshot: ClockSnapshot, at: number }} [ownClock]
+ * @property {{ id?: string, game?: string }} [match] The last battle in which the player has been seated.
  * @property {string} [seatedIn] The battle in which the server has last said that the player has a seat.
  * @property {string} [toWatch] The battle that `watch` is asking for.
  * @property {string} [announced] The battle that the server has last announced to a spectator.
@@ -332,6 +340,8 @@ export declare const update: <Part extends 'room' | 'battle' | 'prompt' | 'seat'
 export declare const resync: (state: State, attempt?: Sync['attempt']) => State;
 /** Returns the battle that is played or watched, unless it has ended. @param {State} state */
 export declare const activeBattle: ({ battle }: State) => Battle | undefined;
+/** Returns a battle's game, if the server has named it. @param {Pick<State, 'battle' | 'room' | 'correspondence' | 'rematchOffers'>} state @param {string} id */
+export declare function gameOf({ battle: { match }, room: { current: room }, correspondence, rematchOffers }: Pick<State, 'battle' | 'room' | 'correspondence' | 'rematchOffers'>, id: string): string | undefined;
 /** Whether the player is in a running battle. @param {State} state */
 export declare const isFighting: ({ battle }: State) => boolean;
 /** Whether the player has a seat in a battle, which may not have started. @param {State} state */

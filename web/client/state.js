@@ -74,6 +74,7 @@ import { NONE } from './status.js'
  * @property {Clock[]} clocks
  * @property {number} clocksAt
  * @property {{ snapshot: ClockSnapshot, at: number }} [ownClock]
+ * @property {{ id?: string, game?: string }} [match] The last battle in which the player has been seated.
  * @property {string} [seatedIn] The battle in which the server has last said that the player has a seat.
  * @property {string} [toWatch] The battle that `watch` is asking for.
  * @property {string} [announced] The battle that the server has last announced to a spectator.
@@ -152,6 +153,13 @@ export const resync = (state, attempt = {}) => ({ ...state, sync: { attempt, buf
 
 /** Returns the battle that is played or watched, unless it has ended. @param {State} state */
 export const activeBattle = ({ battle }) => (battle.phase === 'ended' ? undefined : battle.current)
+
+/** Returns a battle's game, if the server has named it. @param {Pick<State, 'battle' | 'room' | 'correspondence' | 'rematchOffers'>} state @param {string} id */
+export function gameOf({ battle: { match }, room: { current: room }, correspondence, rematchOffers }, id) {
+  if (room && [room.battleRoomId, room.lastBattleResult?.battleRoomId].includes(id)) return room.config.game
+  if (match?.game && match.id === id) return match.game
+  return [...rematchOffers, ...(correspondence?.battles ?? [])].find(({ roomId }) => roomId === id)?.game
+}
 
 /** Whether the player is in a running battle. @param {State} state */
 export const isFighting = ({ battle }) => battle.phase === 'playing' || battle.phase === 'ending'

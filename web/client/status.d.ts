@@ -18,6 +18,11 @@ export type Player = {
      */
     isOut?: boolean;
 };
+export type Queue = {
+    game?: string;
+    ruleSetId?: string;
+    rematchOf?: string;
+};
 export type Closed = {
     code: string;
 } & Partial<SessionClosing>;
@@ -31,10 +36,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
      * Present while the player looks for an opponent, or
      * offers a live rematch.
      */
-    queue?: {
-        ruleSetId?: string;
-        rematchOf?: string;
-    };
+    queue?: Queue;
     /**
      * The rematches that other players offer.
      */
@@ -48,6 +50,10 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
      * The battle that is played or watched. It stays after its end, until the next one.
      */
     battle?: Battle;
+    /**
+     * The game of `battle`, if the client knows it from the match, the private room or `correspondence`.
+     */
+    game?: string;
     /**
      * Whether the players of `battle` may leave and come back at any time.
      */
@@ -134,6 +140,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
  * @property {boolean} [hasLeft] Whether the battle goes on without them, because they have left or lost on time.
  * @property {boolean} [isOut] Whether the rules have eliminated them. With hidden turns, only they are told.
  */
+/** @typedef {{ game?: string, ruleSetId?: string, rematchOf?: string }} Queue What the player has asked the queue for. */
 /** @typedef {{ code: string } & Partial<SessionClosing>} Closed Why the client has stopped. */
 /**
  * @template [Rules=BuiltIn]
@@ -141,12 +148,13 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
  * @typedef {object} Status
  * @property {'connecting' | 'online' | 'lost' | 'closed'} connection Unless it is `online`, the rest may be out of date.
  * @property {Closed} [closed]
- * @property {{ ruleSetId?: string, rematchOf?: string }} [queue] Present while the player looks for an opponent, or
+ * @property {Queue} [queue] Present while the player looks for an opponent, or
  *   offers a live rematch.
  * @property {RematchOffer[]} rematchOffers The rematches that other players offer.
  * @property {PrivateRoom} [room]
  * @property {boolean} [wasKicked] Whether `room` is absent because another member has removed the player.
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
+ * @property {string} [game] The game of `battle`, if the client knows it from the match, the private room or `correspondence`.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
  * @property {boolean} [keepsSeats] Whether a player who is away can lose only on time. `awayUntil` is then no deadline.
  * @property {SeatOf<Rules>} [seat] Absent for a spectator.

@@ -13,6 +13,8 @@
  * @property {boolean} [isOut] Whether the rules have eliminated them. With hidden turns, only they are told.
  */
 
+/** @typedef {{ game?: string, ruleSetId?: string, rematchOf?: string }} Queue What the player has asked the queue for. */
+
 /** @typedef {{ code: string } & Partial<SessionClosing>} Closed Why the client has stopped. */
 
 /**
@@ -21,12 +23,13 @@
  * @typedef {object} Status
  * @property {'connecting' | 'online' | 'lost' | 'closed'} connection Unless it is `online`, the rest may be out of date.
  * @property {Closed} [closed]
- * @property {{ ruleSetId?: string, rematchOf?: string }} [queue] Present while the player looks for an opponent, or
+ * @property {Queue} [queue] Present while the player looks for an opponent, or
  *   offers a live rematch.
  * @property {RematchOffer[]} rematchOffers The rematches that other players offer.
  * @property {PrivateRoom} [room]
  * @property {boolean} [wasKicked] Whether `room` is absent because another member has removed the player.
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
+ * @property {string} [game] The game of `battle`, if the client knows it from the match, the private room or `correspondence`.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
  * @property {boolean} [keepsSeats] Whether a player who is away can lose only on time. `awayUntil` is then no deadline.
  * @property {SeatOf<Rules>} [seat] Absent for a spectator.

@@ -46,6 +46,7 @@ ${asked.join('')}}
 
 /** The routes that the client calls, by the name of the resource that they return or list. */
 const RESOURCES = {
+  Game: '/api/v1/games',
   RuleSet: '/api/v1/rulesets',
   Rating: '/api/v1/elo/player/{playerId}',
   RatedBattle: '/api/v1/elo/player/{playerId}/{ruleSetId}/history',
