@@ -123,8 +123,8 @@ test('the page shows a screen that fits its state after any events', () => {
       const status = statusOf(after)
       const event = dice.chance(0.7) ? { type: 'status', status } : dice.pick([
         { type: 'phase', phase: dice.chance(0.02) ? 'otherTab' : dice.pick(['unreachable', 'ready']) },
-        { type: 'address', address: { game: dice.pick([undefined, 'a']), room: dice.pick([undefined, 'code']) } },
-        { type: 'chosen', game: dice.pick([undefined, 'b']) },
+        { type: 'address', address: { battle: dice.pick([undefined, 'a']), room: dice.pick([undefined, 'code']) } },
+        { type: 'chosen', battle: dice.pick([undefined, 'b']) },
         { type: 'busy', isBusy: dice.chance(0.5) },
         { type: 'awaitingRoom', room: dice.pick([undefined, { code: 'CODE' }]) },
         { type: 'dismissed', closed: page.resultIn(state) },

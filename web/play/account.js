@@ -9,6 +9,7 @@ import { h, show } from '../web/dom.js'
 import { at } from './dom.js'
 import { SERVER } from './server.js'
 import { profile, tab } from './storage.js'
+import { page } from './store.js'
 import { language, words } from './words.js'
 
 /** @typedef {{ email: string, playerId?: string }} Sent The address to which a code was sent, and the guest who binds it. */
@@ -58,9 +59,9 @@ function entryOf(form) {
  * @param {string | undefined} token
  */
 async function requestCode(typed, playerId, token) {
-  const small = typed.toLowerCase()
+  const [small, game] = [typed.toLowerCase(), page.state.game?.id]
   const send = (/** @type {string} */ email) =>
-    sendEmailCode(SERVER, { email, playerId, token: playerId && token }, { language: language() }).then(() => email)
+    sendEmailCode(SERVER, { email, playerId, token: playerId && token }, { language: language(), game }).then(() => email)
   if (playerId || typed === small) return await send(small)
   return await send(typed).catch(error => (hasCode(error, 'HTTP 404') ? send(small) : Promise.reject(error)))
 }

@@ -20,9 +20,9 @@ import { useSpecies } from './pack.js'
 import { acceptedRematch, hasOffered } from './rematch.js'
 import { noteRemoved } from './members.js'
 import { advance, isPractice, playerIn, wantBattle, wantsBattle } from './room.js'
-import { ask, nodes, SERVER } from './server.js'
-import { stage } from './stage.js'
-import { linkOf, losesRoom, resultIn, screenOf, targetOf } from './state.js'
+import { askLink, nodes, SERVER } from './server.js'
+import { shownGame, stage } from './stage.js'
+import { gameIdOf, isOffered, linkOf, listsGames, loadedGame, losesRoom, resultIn, screenOf, targetOf } from './state.js'
 import { profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
 import { withDistinctNames } from './versus.js'
@@ -85,18 +85,23 @@ const messageOf = error => (error instanceof BattleError && error.details) || (e
 async function showStatus(client, latest) {
   const completed = await withEnded(client, latest)
   const status = { ...completed, players: withDistinctNames(completed.players) }
-  await stage(client, status, activeGame)
+  await stage(client, status, gameWith)
   if (client !== guest.client) return
   const before = page.state
   dispatch({ type: 'status', status })
   const { game, address } = page.state
   if (status.connection === 'online' && before.status.connection === 'lost') look?.followNode()
-  if (status.connection === 'online' && game && status.room && !address.room) advance(client, game).catch(fail)
+  if (status.connection === 'online' && game && status.room && !address.room) advanceRoom(client).catch(fail)
   if (status.connection === 'closed' && ['online', 'lost'].includes(before.status.connection)) outlastRefusal(client, status)
   followRematches(before, status)
 
   const { room, connection } = before.status
   if (room && losesRoom(before, status) && connection !== 'online') returnTo(room, client.playerId)
+}
+
+/** Takes the next step in the player's room, whose game need not be the one on the screen. @param {BattleClient<any>} client */
+async function advanceRoom(client) {
+  if (client.room?.status === 'waiting') await advance(client, await gameWith(client.room.config.game))
 }
 
 /** Enters the room again that has removed the player while they were away, for example with a locked phone. @param {PrivateRoom} room @param {string} me */
@@ -153,19 +158,19 @@ export function fail(error) {
 export async function refreshLink() {
   const { room, invitation } = page.state.address
   const of = targetOf(page.state)
-  const link = of && (await ask('link', { [room ? 'room' : invitation ? 'invitation' : 'game']: of }))
+  const link = of && (await askLink(room ? 'room' : invitation ? 'invitation' : 'battle', of))
   // The player's own request may have changed it.
   if (!link || page.state.isBusy) return
   dispatch({ type: 'link', link: { ...link, of } })
   if (invitation && link.host?.id === guest.stored?.playerId && link.host) dispatch({ type: 'failed', code: 'OWN_INVITATION', message: '' })
   // Following it would reconnect a player whom the server has disconnected, and hide the reason.
   if (page.state.status.closed) return
-  if ((room || invitation) && link.battle && page.state.address.game === link.battle.id) await followAddress()
+  if ((room || invitation) && link.battle && page.state.address.battle === link.battle.id) await followAddress()
 }
 
 /** Opens the correspondence battle that the address names, or else closes the one that is open. */
 export async function followAddress() {
-  const id = page.state.address.game
+  const id = page.state.address.battle
   dispatch({ type: 'navigating', by: 1 })
   try {
     if (id) await guest.resume()
@@ -173,7 +178,7 @@ export async function followAddress() {
     if (!id) await client?.correspondence.close()
     else if (!client) throw new BattleError('openBattle', 'ROOM_NOT_FOUND')
     // A live battle cannot wait.
-    else if (client.fighting && !client.status.isCorrespondence) dispatch({ type: 'address', address: { game: undefined } })
+    else if (client.fighting && !client.status.isCorrespondence) dispatch({ type: 'address', address: { battle: undefined } })
     else {
       if (client.status.queue) await client.cancel()
       // A room's spectator goes on watching if the server refuses.
@@ -182,13 +187,13 @@ export async function followAddress() {
     }
   } catch (error) {
     if (codeOf(error) === 'INVALID_STATE' && guest.client?.room) {
-      dispatch({ type: 'address', address: { game: undefined } })
+      dispatch({ type: 'address', address: { battle: undefined } })
       dispatch({ type: 'notice', notice: { key: 'roomPlays' } })
     } else if (codeOf(error) !== 'ROOM_NOT_FOUND') fail(error)
     else {
       await refreshLink()
       const { link, address } = page.state
-      const isTheirs = address.game === id && !link?.battle?.players.some(it => it.id === guest.stored?.playerId)
+      const isTheirs = address.battle === id && !link?.battle?.players.some(it => it.id === guest.stored?.playerId)
       if (isTheirs && !linkOf(page.state) && !needsLogin()) dispatch({ type: 'notice', notice: { key: 'notYourGame' } })
       if (isTheirs) at('account').setAttribute('open', '')
     }
@@ -198,15 +203,15 @@ export async function followAddress() {
   dispatch({ type: 'navigating', by: -1 })
 }
 
-/** @param {string} game */
-export async function openGame(game) {
-  dispatch({ type: 'chosen', game })
+/** @param {string} battle */
+export async function openGame(battle) {
+  dispatch({ type: 'chosen', battle })
   await followAddress()
 }
 
 export function closeGame() {
   if (history.state?.followsList) return history.back()
-  dispatch({ type: 'address', address: { game: undefined } })
+  dispatch({ type: 'address', address: { battle: undefined } })
   followAddress()
 }
 
@@ -246,25 +251,59 @@ export async function followLogin() {
   if (token) await logIn(SERVER, token, { language: language() }).then(player => become({ ...player, isExternal: true }), failed)
 }
 
-/** Asks for the active game, which may have changed. */
-export async function refreshGame() {
-  const game = (await fetchGame()) ?? page.state.game
-  if (!game) return
-  useSpecies(game.species)
-  if (screenOf(page.state) !== 'battle' && !guest.client?.battle) loadLook(game)
-  dispatch({ type: 'game', game })
+/** Whether a battle needs the look that is loaded. */
+export const hasBattle = () => Boolean(guest.client?.battle) || screenOf({ ...page.state, phase: 'ready' }) === 'battle'
+
+/** Loads the look of the lobby's game, for its title and cover. */
+export function showLook() {
+  const { game } = page.state
+  if (game && !hasBattle() && !listsGames({ ...page.state, phase: 'ready' })) loadLook(game)
 }
 
-/** Waits until the active game is known. @returns {Promise<Game>} */
-export async function activeGame() {
-  while (!page.state.game) {
-    await refreshGame()
-    if (page.state.game) break
-    dispatch({ type: 'phase', phase: 'unreachable' })
-    await pause(REFRESH_MS)
-  }
-  return page.state.game
+/** Asks for the page's game, which may have changed. Resolves to false if no node can tell now. */
+export async function refreshGame() {
+  const id = gameIdOf(page.state)
+  const named = id && (await fetchGame({ game: id }))
+  const game = named || (await fetchGame())
+  if (id !== gameIdOf(page.state)) return true
+  if (!game || (id && id !== game.id && isOffered(game, id))) return false
+  useSpecies(game.species)
+  dispatch({ type: 'game', game })
+  showLook()
+  return true
 }
+
+/** The request that `activeGame` waits for. @type {Promise<void> | undefined} */
+let loading
+
+async function loadGame() {
+  if (await refreshGame()) return
+  dispatch({ type: 'phase', phase: 'unreachable' })
+  await pause(REFRESH_MS)
+}
+
+/** Waits until the page's game is known. @returns {Promise<Game>} */
+export async function activeGame() {
+  for (;;) {
+    const game = loadedGame(page.state)
+    if (game) return game
+    await (loading ??= loadGame().finally(() => (loading = undefined)))
+  }
+}
+
+/**
+ * Returns a game, by default the page's. One that cannot be described keeps its ID, so that no request goes to another.
+ * @param {string} [id]
+ * @returns {Promise<Game>}
+ */
+export async function gameWith(id) {
+  const game = await activeGame()
+  if (!id || id === game.id) return game
+  return (await fetchGame({ game: id })) ?? { ...game, id, name: id, wire: 'json', look: null, teams: [], species: undefined }
+}
+
+/** The game that the buttons on the screen are about. */
+const idOnScreen = () => (screenOf(page.state) === 'battle' ? shownGame()?.id : gameIdOf(page.state))
 
 export async function refreshRatings() {
   await loadRatings(await activeGame(), guest.stored?.playerId)
@@ -275,16 +314,16 @@ export async function refreshRatings() {
  * Connects, and does what the player has asked for.
  * @param {Action} action
  * @param {(error: unknown) => void} failed
- * @param {{ staysOpen?: boolean }} options Whether an open correspondence battle stays open.
+ * @param {{ staysOpen?: boolean, game?: string }} options Whether an open correspondence battle stays open, and the action's game.
  */
-export async function request(action, failed = fail, { staysOpen } = {}) {
+export async function request(action, failed = fail, { staysOpen, game = idOnScreen() } = {}) {
   if (page.state.isBusy) return
   dispatch({ type: 'busy', isBusy: true })
   const run = async () => {
     const client = await guest.connectAs(typedName())
     if (!staysOpen) await client.correspondence.close()
     // The player may have left a battle that still runs.
-    if (!client.fighting) await action(client, await activeGame())
+    if (!client.fighting) await action(client, await gameWith(game))
     // The screen follows a little later.
     await pause(0)
   }
@@ -293,17 +332,19 @@ export async function request(action, failed = fail, { staysOpen } = {}) {
     .catch(failed)
 }
 
-/** Handles the press of a button that starts something. @param {Action} action */
-export function start(action) {
+/** Handles the press of a button that starts something. @param {Action} action @param {string} [id] Its game. */
+export function start(action, id = idOnScreen()) {
   nameField.setCustomValidity(typedName() ? '' : words().needsName)
-  if (screenOf(page.state) === 'lobby' && !nameField.reportValidity()) return
+  if (screenOf(page.state) === 'lobby' && !listsGames(page.state) && !nameField.reportValidity()) return
   dispatch({ type: 'chosen' })
   profile.set('name', typedName())
-  request(async (client, game) => {
+  /** @type {Action} */
+  const run = async (client, game) => {
     const closed = resultIn(page.state)
     await action(client, game)
     dispatch({ type: 'dismissed', closed })
-  })
+  }
+  request(run, fail, { game: id })
 }
 
 /** Leaves the queue and any private room, and stops watching. @param {BattleClient<any>} client */
@@ -362,7 +403,7 @@ export const cancelTicket = ticketId => request(client => client.correspondence.
  */
 export function enterRoom(code, spectator, { isReady = true, isReturning = false } = {}) {
   const hadSeat = page.state.link?.battle?.players.some(({ id }) => id === guest.stored?.playerId)
-  start(async (client, game) => {
+  start(async client => {
     if (client.room?.config.roomCode !== code) await leave(client)
     try {
       const room = await client.joinRoom(code, { spectator }).catch(error => {
@@ -371,7 +412,7 @@ export function enterRoom(code, spectator, { isReady = true, isReturning = false
         return client.joinRoom(code, { spectator: true })
       })
       if (isReady) wantBattle(room)
-      await advance(client, game)
+      await advanceRoom(client)
     } catch (error) {
       if (codeOf(error) !== 'INVALID_STATE') throw error
       awaitRoom(client, code).then(isOver => isOver && enterRoom(code, spectator, { isReady, isReturning }), fail)

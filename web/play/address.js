@@ -1,8 +1,10 @@
-// The page's address, which names the invitation or the correspondence battle that it shows.
+// The page's address, which names the game, and the invitation or the correspondence battle that it shows.
 
-/** @typedef {{ room?: string, invitation?: string, game?: string }} Address */
+import { PLAYER } from './storage.js'
 
-const KEYS = /** @type {const} */ (['room', 'invitation', 'game'])
+/** @typedef {{ game?: string, room?: string, invitation?: string, battle?: string }} Address */
+
+const KEYS = /** @type {const} */ (['game', 'room', 'invitation', 'battle'])
 
 /** @returns {Address} */
 export function readAddress() {
@@ -20,12 +22,16 @@ export function writeAddress(before, after) {
     if (hadValue) history.replaceState(null, '', url)
     if (!value) continue
     url.searchParams.set(key, value)
-    history.pushState({ followsList: true }, '', url)
+    if (key === 'game') history.replaceState(null, '', url)
+    else history.pushState({ followsList: true }, '', url)
   }
 }
 
 /** Returns the link for another player. @param {keyof Address} key @param {string} value */
 export const linkTo = (key, value) => new URL(`?${key}=${value}`, location.href).href
+
+/** Returns the address of a game's lobby, or else of the list of games. @param {string} [game] */
+export const homeOf = game => `./?${new URLSearchParams({ ...(game && { game }), ...(PLAYER && { player: PLAYER }) })}`.replace(/\?$/, '')
 
 /** Removes `#login=…` from the address and from this entry of the history, and returns its token. */
 export function takeLogin() {

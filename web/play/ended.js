@@ -9,7 +9,7 @@
 import { NONE } from '../web/client/status.js'
 import { pause } from '../web/client/util.js'
 import { endOf, withLeavers } from './end.js'
-import { ask, askReport } from './server.js'
+import { askLink, askReport } from './server.js'
 
 /** The waits before each request for a report, which the server completes a moment after the end. */
 const REPORT_WAITS_MS = [0, 500, 1_500, 4_000]
@@ -78,7 +78,7 @@ export async function refreshEnded() {
   if (!it?.shown.battle.id || it.isFetching || isComplete(it)) return
   const { players } = it.shown
   it.isFetching = true
-  addLink(it, (await ask('link', { game: it.shown.battle.id }))?.battle)
+  addLink(it, (await askLink('battle', it.shown.battle.id))?.battle)
   it.isFetching = false
   if (isComplete(it) || it.shown.players !== players) ending.changed()
 }

@@ -25,7 +25,9 @@ import { words } from './words.js'
  */
 /**
  * @typedef {object} Game
- * @property {string} id
+ * @property {string} id What requests call it.
+ * @property {string} name Its pack's id.
+ * @property {{id: string, name: string}[]} games All that the server offers.
  * @property {string} digest
  * @property {string} wire
  * @property {Json[]} teams
@@ -43,6 +45,8 @@ import { words } from './words.js'
 let latest
 /** The look that is loaded. @type {Look | undefined} */
 export let look
+/** The game that it was loaded for. @type {Game | undefined} */
+let loadedFor
 /** What the look asks for. */
 export const listeners = {
   choose: /** @type {(choice: Json, turn: number) => Promise<boolean>} */ (async () => false),
@@ -50,10 +54,15 @@ export const listeners = {
   changed: () => {},
 }
 
-/** Requests the active game, or that of one battle; undefined if no node can tell now. @param {string} [battle] */
-export async function fetchGame(battle) {
+/**
+ * Requests a game, that of a battle, or else the default one; undefined if there is none, or no node can tell now.
+ * @param {{ game: string } | { battle: string }} [which]
+ */
+export async function fetchGame(which) {
+  const answer = await ask('game', which ?? {})
+  // A node of version 0.6.0 has one game, and puts its name in `id`.
   /** @type {Game | undefined} */
-  const game = await ask('game', battle ? { battle } : {})
+  const game = answer && !answer.games ? { ...answer, id: 'default', name: answer.id, games: [] } : answer
   if (!game?.hasLook) return game
   const code = game.digest === latest?.digest ? latest.look : await askLook(game.digest)
   return code === undefined ? undefined : (latest = { ...game, look: code })
@@ -65,30 +74,36 @@ export function checkLookNode() {
 }
 
 async function findNode() {
-  await fetchGame()
+  await ask('game', {})
   return nodes.alive
 }
 
 /** Loads this game's look, unless it is loaded. @param {Game} game */
-export function loadLook({ look: code, hasAssets, digest, teams, id }) {
+export function loadLook(game) {
+  const { look: code, hasAssets, digest, teams, name } = game
+  const isSameGame = name === loadedFor?.name
+  loadedFor = game
   const assetsOf = code && hasAssets ? digest : undefined
-  if ((code ?? undefined) === look?.code && assetsOf === look?.assetsOf) return
+  if (isSameGame && (code ?? undefined) === look?.code && assetsOf === look?.assetsOf) return
   look?.remove()
   look = code
     ? new Look(
         at('look'),
-        { code, assetsOf, teams, title: id },
+        { code, assetsOf, teams, title: name },
         {
           choose: (choice, turn) => listeners.choose(choice, turn),
           sendPostBattleChat: text => listeners.chat(text),
           changed: () => listeners.changed(),
           findNode,
           scales: true,
-          storage: { get: () => profile.get(`look.${id}`), set: json => profile.set(`look.${id}`, json) },
+          storage: { get: () => profile.get(`look.${name}`), set: json => profile.set(`look.${name}`, json) },
         },
       )
     : undefined
 }
+
+/** What a game's look says about it, if that is loaded. @param {Game} game */
+export const aboutOf = ({ name }) => (name === loadedFor?.name ? look?.about : undefined)
 
 /** Whether the game is shown in the arena of the built-in game. @param {Game} game */
 export const usesArena = game => game.wire === 'battle' && !game.look

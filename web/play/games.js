@@ -2,21 +2,35 @@
 
 /** @import { Status } from '../web/client/status.js' */
 /** @import { CorrespondenceBattle, CorrespondenceTicket, RematchOffer } from '../web/client/protocol.js' */
-/** @import { Game } from './game.js' */
+/** @import { Game, RuleSet } from './game.js' */
 
 import { isBot } from '../web/client/util.js'
 import { h, show } from '../web/dom.js'
 import { titleOf } from '../web/game/plain.js'
 import { linkTo } from './address.js'
+import { titleOfGame } from './catalogue.js'
 import { confirmedButton } from './confirm.js'
 import { at, copied, copy } from './dom.js'
 import { endOf, resultOf } from './end.js'
 import { modeOf } from './game.js'
+import { ask } from './server.js'
 import { duration } from './versus.js'
 import { words } from './words.js'
 
 /** Further ended battles are folded. */
 const ENDED_SHOWN = 3
+
+/** The rule sets of the other games in the list. @type {Map<string, RuleSet[]>} */
+const ruleSets = new Map()
+
+/** Returns a game's rule sets, or none until they have arrived. @param {string} game @param {() => void} arrived */
+function ruleSetsOf(game, arrived) {
+  if (!ruleSets.has(game)) {
+    ruleSets.set(game, [])
+    ask('game', { game }).then(answer => answer && (ruleSets.set(game, answer.ruleSets), arrived()))
+  }
+  return ruleSets.get(game)
+}
 
 /** `draw offer` reads `Draw offer`. @param {string} name */
 export const titleOfNews = name =>
@@ -34,9 +48,15 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
   const list = correspondence ?? { battles: [], tickets: [], at: 0 }
   if (list.battles.length + list.tickets.length + rematchOffers.length === 0) return show(at('games'))
   const say = words()
-  const nameOf = (/** @type {string} */ id) => game?.ruleSets.filter(ruleSet => ruleSet.id === id).map(modeOf)[0] ?? id
-  const line = (/** @type {string} */ title, /** @type {string} */ ruleSetId, isRematch = false) =>
-    h('span', null, h('b', null, title), h('small', { class: 'soft' }, nameOf(ruleSetId), isRematch && ` · ${say.isUnrated}`))
+
+  /** @param {string} title @param {{ game?: string, ruleSetId: string }} row */
+  const line = (title, { game: id = game?.id, ruleSetId }, isRematch = false) => {
+    const isOther = id && game && id !== game.id
+    const ruleSet = (isOther ? ruleSetsOf(id, changed) : game?.ruleSets)?.find(it => it.id === ruleSetId)
+    const name = id && game && (isOther || game.games.length > 1) && titleOfGame(id)
+    const parts = [name, ruleSet ? modeOf(ruleSet) : ruleSetId, isRematch && say.isUnrated]
+    return h('span', null, h('b', null, title), h('small', { class: 'soft' }, parts.filter(Boolean).join(' · ')))
+  }
 
   /** @param {CorrespondenceBattle} battle */
   const rivalsOf = ({ players, opponentName }) =>
@@ -49,7 +69,7 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
 
   /** @param {CorrespondenceBattle} battle */
   const battleRow = battle => {
-    const { roomId, ruleSetId, isYourTurn, deadline, msLeft, result, players, news } = battle
+    const { roomId, isYourTurn, deadline, msLeft, result, players, news } = battle
     const hasLeft = players?.some(it => it.id === me && it.hasLeft)
     const state = result ? resultOf(endOf(result), me) : hasLeft ? say.youLeft : isYourTurn ? say.yourTurn : say.theirTurn
     const seconds = Math.max((msLeft ?? 0) - (performance.now() - list.at), 0) / 1_000
@@ -64,14 +84,15 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
     const button = h(
       'button',
       { type: 'button', class: (isYourTurn || Boolean(news)) && 'asked', disabled: isLocked, onclick: () => open(roomId) },
-      line(rivalsOf(battle), ruleSetId),
+      line(rivalsOf(battle), battle),
       h('span', { class: 'state' }, news && h('b', { class: 'news' }, titleOfNews(news)), h('b', null, state), left),
     )
     return h('li', { key: roomId }, button)
   }
 
   /** @param {CorrespondenceTicket} ticket */
-  const ticketRow = ({ ticketId, ruleSetId, invitation, rematchOf, missingPlayers, accepted }) => {
+  const ticketRow = ticket => {
+    const { ticketId, invitation, rematchOf, missingPlayers, accepted } = ticket
     const rival = list.battles.filter(({ roomId }) => roomId === rematchOf).map(rivalsOf)[0]
     const link = invitation && linkTo('invitation', invitation)
     const onclick = (/** @type {any} */ { currentTarget }) => copy(currentTarget.parentNode.querySelector('input')).then(changed)
@@ -96,7 +117,7 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
               : rematchOf
                 ? say.offeredRematch
                 : say.looking,
-        ruleSetId,
+        ticket,
         Boolean(rematchOf),
       ),
       // The link that friends have been sent cannot be brought back.
@@ -113,7 +134,7 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
     h(
       'li',
       { key: `offer ${offer.roomId}`, class: 'ticket' },
-      line(say.wantsRematch(offer.playerName), offer.ruleSetId, true),
+      line(say.wantsRematch(offer.playerName), offer, true),
       h('button', { type: 'button', class: 'quiet danger', onclick: () => decline(offer.roomId) }, say.refuse),
       h('button', { type: 'button', class: 'first', disabled: isLocked, onclick: () => accept(offer) }, say.again),
     )

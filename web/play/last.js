@@ -3,10 +3,10 @@
 
 /** @import { State } from './state.js' */
 
-import { activeGame, guest, showAgain } from './actions.js'
+import { gameWith, guest, showAgain } from './actions.js'
 import { recall } from './ended.js'
-import { ask } from './server.js'
-import { expectBattle, shownDigest } from './stage.js'
+import { askLink } from './server.js'
+import { expectBattle, shownGame } from './stage.js'
 import { screenOf, targetOf } from './state.js'
 import { profile, tab } from './storage.js'
 import { dispatch, page } from './store.js'
@@ -40,7 +40,7 @@ export function rememberBattle(state) {
   const { battle, result, isCorrespondence } = state.status
   const isPlayer = battle?.role === 'player'
   const id = screenOf(state) === 'battle' && (isPlayer ? !isCorrespondence : result) && battle?.id
-  const note = id ? `${id} ${shownDigest() ?? ''}` : ''
+  const note = id ? `${id} ${shownGame()?.digest ?? ''}` : ''
   tab.set('battle', note)
   storeBoard(id && result ? state.status : undefined)
   if (id && result && !document.hidden) seen = id
@@ -51,7 +51,7 @@ export function rememberBattle(state) {
 export async function showLastBattle() {
   const [[id, digest], { client }] = [(profile.get('unseen') ?? tab.get('battle') ?? '').split(' '), guest]
   if (!id || client?.status.connection !== 'online' || client.battle || targetOf(page.state)) return
-  const link = await ask('link', { game: id })
+  const link = await askLink('battle', id)
   const board = storedBoard(id, client.playerId)
   const hasPlayed = link?.battle?.players.some((/** @type {{ id: string }} */ it) => it.id === client.playerId)
   const battle = (hasPlayed || (board && link?.battle?.result)) && link.battle
@@ -60,7 +60,7 @@ export async function showLastBattle() {
   if (link && (!battle || isNews)) profile.set('unseen', '')
   if (isNews) dispatch({ type: 'notice', notice: { key: 'wentOn' } })
   if (!battle || isNews || client.battle) return
-  const game = await activeGame()
+  const game = await gameWith(battle.game)
   // Another version's look or arena could misread the board.
   expectBattle(battle, game.digest === digest ? game : { ...game, digest, wire: 'json', look: null })
   recall(client, battle, board)

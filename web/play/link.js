@@ -15,12 +15,13 @@ import { words } from './words.js'
  * @typedef {object} Link The response of `api/link`.
  * @property {boolean} [isGone]
  * @property {Player | null} [host] Of a private room, or of an invitation that waits.
+ * @property {string} [game]
  * @property {string} [ruleSetId]
  * @property {number} [seated]
  * @property {number} [seats]
  * @property {Player[]} [accepted] Who has accepted an invitation.
  * @property {Record<string, unknown> | null} [options]
- * @property {(BattleRow & { canWatch: boolean, result: BattleResult | null }) | null} [battle] In a private room, the last one.
+ * @property {(BattleRow & { game?: string, canWatch: boolean, result: BattleResult | null }) | null} [battle] In a private room, the last one.
  */
 
 /** Says how a battle has ended, if it has. @param {NonNullable<Link['battle']>} battle @param {string} me */

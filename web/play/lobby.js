@@ -6,11 +6,12 @@ import { leaderboard, ratings } from '../web/client/client.js'
 import { h, show, svg } from '../web/dom.js'
 import { label, short } from '../web/game/json.js'
 import { brand } from './attention.js'
+import { drawCatalogue, titleOfGame } from './catalogue.js'
 import { creature } from './creature.js'
 import { at } from './dom.js'
-import { look, modeOf, usesCreatures } from './game.js'
+import { aboutOf, modeOf, usesCreatures } from './game.js'
 import { SERVER } from './server.js'
-import { drawTeam, elementOf, known, schemaOf } from './pack.js'
+import { drawTeam, elementOf, known, schemaOf, useSpecies } from './pack.js'
 import { profile, tab } from './storage.js'
 import { seatsOf } from './terms.js'
 import { duration } from './versus.js'
@@ -18,25 +19,33 @@ import { named, words } from './words.js'
 
 const LEADERS = 10
 
-let creatures = (profile.get('team') ?? '').split(',')
+/** The game that `leaders` and `rating` belong to. @type {string | undefined} */
+let ratedGame
 /** @type {{player_id: string, player_name: string, elo_rating: number, wins: number, losses: number}[]} */
 let leaders = []
 /** @type {{elo_rating: number, rank?: number | null} | undefined} */
 let rating
 
-export function changeCreatures() {
-  creatures = drawTeam()
-  profile.set('team', creatures.join(','))
+/** @param {Game} game */
+export function changeCreatures({ name, species }) {
+  useSpecies(species)
+  profile.set(`team.${name}`, drawTeam().join(','))
+}
+
+/** Returns the player's creatures in a game. `team` has those that were stored without a game. @param {Game} game */
+function creaturesOf(game) {
+  const stored = () => (profile.get(`team.${game.name}`) ?? profile.get('team'))?.split(',') ?? []
+  useSpecies(game.species)
+  if (stored().length === 0 || !stored().every(known)) changeCreatures(game)
+  return stored().filter(known)
 }
 
 /** @param {Game} game */
-const teamIndex = game => Math.min(Number(tab.get('teamIndex') ?? 0), game.teams.length - 1)
+const teamIndex = game => Math.min(Number(tab.get(`teamIndex.${game.name}`) ?? 0), game.teams.length - 1)
 
 /** The team to play with; undefined in a game without teams. @param {Game} game @returns {any} */
 export function teamOf(game) {
-  if (!usesCreatures(game)) return game.teams[teamIndex(game)] ?? undefined
-  if (!creatures.every(known)) changeCreatures()
-  return schemaOf(creatures)
+  return usesCreatures(game) ? schemaOf(creaturesOf(game)) : (game.teams[teamIndex(game)] ?? undefined)
 }
 
 /**
@@ -51,7 +60,9 @@ function ruleSetsOf({ ruleSets, wire }) {
 
 /** @param {Game} game */
 export const ruleSetOf = game =>
-  ruleSetsOf(game).find(({ id }) => id === tab.get('ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
+  ruleSetsOf(game).find(({ id }) => id === tab.get(`ruleSet.${game.name}`)) ??
+  game.ruleSets.find(({ isDefault }) => isDefault) ??
+  game.ruleSets[0]
 
 /** @param {RuleSet} ruleSet */
 function describeClocks({ clocks }) {
@@ -69,25 +80,26 @@ export const describeMode = ruleSet => [modeOf(ruleSet), describeClocks(ruleSet)
 
 /** Requests the ratings. If that fails, the previous ones stay. @param {Game} game @param {string} [me] */
 export async function loadRatings(game, me) {
-  const { id } = ruleSetOf(game)
+  const [{ id }, of] = [ruleSetOf(game), { game: game.id }]
   try {
-    const [board, own] = await Promise.all([leaderboard(SERVER, id, { limit: LEADERS }), me ? ratings(SERVER, me) : []])
+    const [board, own] = await Promise.all([leaderboard(SERVER, id, { ...of, limit: LEADERS }), me ? ratings(SERVER, me, of) : []])
+    ratedGame = game.id
     leaders = board.data
     rating = own.find(row => row.rule_set_id === id)
   } catch {}
 }
 
-/** @param {string} id @param {string} title @param {{value: string | number, text: string, selected: boolean}[]} options @param {() => void} changed */
-function select(id, title, options, changed) {
+/** @param {Game} game @param {string} id @param {string} title @param {{value: string | number, text: string, selected: boolean}[]} options @param {() => void} changed */
+function select(game, id, title, options, changed) {
   const onchange = (/** @type {any} */ { target }) => {
-    tab.set(id, target.value)
+    tab.set(`${id}.${game.name}`, target.value)
     changed()
   }
   return (
     options.length > 1 &&
     h(
       'label',
-      { key: id },
+      { key: `${id} ${game.name}` },
       title,
       h(
         'select',
@@ -102,10 +114,10 @@ function select(id, title, options, changed) {
 export function teamPicker(game, changed) {
   const teams = game.teams.map((team, value) => ({
     value,
-    text: look?.about?.teams[value] || (team === null ? '–' : short(label(team), 60)),
+    text: aboutOf(game)?.teams[value] || (team === null ? '–' : short(label(team), 60)),
     selected: value === teamIndex(game),
   }))
-  return select('teamIndex', words().team, teams, changed)
+  return select(game, 'teamIndex', words().team, teams, changed)
 }
 
 /** Shows a game's title and icon in the header and in the browser's tab. @param {string} title @param {string} icon A URL. */
@@ -127,6 +139,16 @@ function initialIcon(letter) {
   )
 }
 
+/** Draws the lobby that lists the games. @param {Game['games']} games */
+export function drawGameList(games) {
+  const say = words()
+  setBrand(say.games, 'icon.svg')
+  at('meadow').hidden = at('cover').hidden = at('quick').hidden = true
+  show(at('title'), say.chooseGame)
+  show(at('about'))
+  drawCatalogue(games)
+}
+
 /**
  * @param {Game} game
  * @param {string | undefined} me
@@ -135,7 +157,7 @@ function initialIcon(letter) {
 export function drawLobby(game, me, { isInvited, isInRoom, watch, changed }) {
   const say = words()
   const hasCreatures = usesCreatures(game)
-  const about = look?.about
+  const about = aboutOf(game)
   const { min, max } = seatsOf(ruleSetOf(game))
   at('meadow').hidden = !hasCreatures
   at('cover').hidden = hasCreatures
@@ -144,10 +166,9 @@ export function drawLobby(game, me, { isInvited, isInRoom, watch, changed }) {
     setBrand('ServerV2', 'icon.svg')
     show(at('title'), say.welcome)
     show(at('about'), say.about)
-    teamOf(game)
     show(
       at('team'),
-      creatures.map(species =>
+      creaturesOf(game).map(species =>
         h(
           'li',
           { key: species },
@@ -158,7 +179,7 @@ export function drawLobby(game, me, { isInvited, isInRoom, watch, changed }) {
       ),
     )
   } else {
-    const title = about?.title || named(game.id.replaceAll('-', '_'))
+    const title = about?.title || titleOfGame(game.name)
     setBrand(title, imageUrl(about?.cover || initialIcon([...title][0])))
     show(at('title'), title)
     show(at('about'), about?.about || (min === 2 && max === 2 ? say.anyGame : say.forPlayers(min, max)))
@@ -170,7 +191,7 @@ export function drawLobby(game, me, { isInvited, isInRoom, watch, changed }) {
     at('options'),
     !isInRoom && teamPicker(game, changed),
     !isInvited && [
-      select('ruleSet', say.mode, ruleSets, changed),
+      select(game, 'ruleSet', say.mode, ruleSets, changed),
       ruleSets.length > 1 &&
         h(
           'p',
@@ -202,7 +223,8 @@ export function drawLobby(game, me, { isInvited, isInRoom, watch, changed }) {
           ),
         ),
       ),
-    leaders.length > 0 &&
+    ratedGame === game.id &&
+      leaders.length > 0 &&
       h(
         'section',
         { key: 'ratings', id: 'ratings' },

@@ -14,7 +14,7 @@ import { changeCreatures } from './lobby.js'
 import { addBot, isPractice, playInRoom, startEarly } from './room.js'
 import { rewrite, tick } from './stage.js'
 import * as starts from './starts.js'
-import { headerKeyOf, playsByCorrespondence, resultIn, screenOf } from './state.js'
+import { hasSeveralGames, headerKeyOf, loadedGame, playsByCorrespondence, resultIn, screenOf } from './state.js'
 import { claimPlayer, profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
 import { draw } from './view.js'
@@ -64,7 +64,7 @@ at('decline').onclick = () => dispatch({ type: 'declined' })
 at('sit').onclick = at('sit-too').onclick = () => start(starts.takeSeat)
 at('copy').onclick = () => copy(/** @type {HTMLInputElement} */ (at('link'))).then(redraw)
 at('others').onclick = () => {
-  changeCreatures()
+  if (page.state.game) changeCreatures(page.state.game)
   redraw()
 }
 at('dismiss').onclick = () => {
@@ -82,14 +82,22 @@ at('quick').onclick = () => {
 }
 /** The screen that was drawn last. @type {ReturnType<typeof screenOf> | undefined} */
 let drawn
+/** The game that was drawn last. @type {string | undefined} */
+let drawnGame
+let hadBattle = false
 page.draw = () => {
   const screen = screenOf(page.state)
   if ((drawn === 'battle') !== (screen === 'battle')) scrollTo(0, 0)
-  if (screen === 'lobby' && drawn !== screen) actions.refreshRatings()
+  if (!loadedGame(page.state)) actions.activeGame()
+  if (screen === 'lobby' && (drawn !== screen || drawnGame !== page.state.game?.id)) actions.refreshRatings()
+  const hasLeftBattle = hadBattle && !actions.hasBattle()
+  hadBattle = actions.hasBattle()
+  if (hasLeftBattle && hasSeveralGames(page.state)) actions.showLook()
   draw(page.state)
   // A result that was drawn behind another screen could not take the focus.
   if (screen === 'battle' && drawn !== screen) at('result').focus({ preventScroll: true })
   drawn = screen
+  drawnGame = page.state.game?.id
   rememberBattle(page.state)
 }
 listeners.changed = () => {
@@ -138,5 +146,6 @@ await showLastBattle()
 // Nobody is waiting for a rematch against a bot.
 const { client } = guest
 if (client?.room && !client.battle && !page.state.status.battle && isPractice(client.room)) await client.leaveRoom().catch(ignore)
+await actions.activeGame()
 await pause(0)
 dispatch({ type: 'phase', phase: 'ready' })

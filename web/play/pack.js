@@ -56,7 +56,7 @@ export const elementOf = species => others?.get(species)?.element ?? SPECIES[spe
 
 /**
  * The arguments of `join`. In the built-in game, naming no rule set gives the clocks of the server's settings.
- * @param {{species?: Species[]}} game
+ * @param {{id: string, species?: Species[]}} game
  * @param {string} name
  * @param {unknown} team
  * @param {{id: string, isDefault: boolean}} ruleSet
@@ -64,7 +64,7 @@ export const elementOf = species => others?.get(species)?.element ?? SPECIES[spe
  */
 export const joining = (game, name, team, ruleSet) => [
   team === undefined ? undefined : { name, team },
-  game.species && ruleSet.isDefault ? undefined : { ruleSetId: ruleSet.id },
+  { game: game.id, ruleSetId: game.species && ruleSet.isDefault ? undefined : ruleSet.id },
 ]
 
 /**

@@ -18,9 +18,9 @@ export const hasOffered = ({ queue, battle, correspondence }) =>
   Boolean(battle?.id) && [queue, ...(correspondence?.tickets ?? [])].some(ticket => ticket?.rematchOf === battle?.id)
 
 /** Returns the correspondence battle that has just started against the opponent of the one that is shown. @param {Status<any>} before @param {Status<any>} after */
-export function acceptedRematch(before, { correspondence, players }) {
+export function acceptedRematch(before, { correspondence, players, game }) {
   const known = new Set(before.correspondence?.battles.map(({ roomId }) => roomId))
-  return correspondence?.battles.find(({ roomId, opponentId }) => !known.has(roomId) && players.some(({ id }) => id === opponentId))
+  return correspondence?.battles.find(it => !known.has(it.roomId) && it.game === game && players.some(({ id }) => id === it.opponentId))
 }
 
 /** @typedef {{ line?: string | false, parts: Partial<Record<(typeof PARTS)[number], unknown>> }} Next What the player can do after a battle. */
@@ -57,7 +57,7 @@ function nextOutside({ status, notice }, me) {
   const [offer, isWaiting] = [offerFor(status), hasOffered(status)]
   const rival = players.length > 2 ? say.everyone : (players.find(({ id }) => id !== me)?.name ?? '')
   if (isWaiting) return { line: say.wait(rival), parts: { withdraw: true, unrated: true } }
-  const refusal = (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch') && say[notice.key]
+  const refusal = (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch' || notice?.key === 'noSuchGame') && say[notice.key]
   const failure = notice?.key === 'gamesFull' ? say.gamesFull : result && notice?.key === 'failed' && say.failed(notice.message)
   // One who has left may be in another battle by now.
   const isIncomplete = result?.reason === 'left' || (!isCorrespondence && players.some(({ hasLeft }) => hasLeft))

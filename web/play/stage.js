@@ -21,7 +21,7 @@ const RETRY_MS = { first: 300, later: 2_000 }
  * @property {Status<any>} status
  * @property {BattleRow} [row] Absent while the battle's game is not known.
  * @property {boolean} [isFetching]
- * @property {string} digest Of the battle's game.
+ * @property {Game} game The version that it is played with.
  */
 
 /** @type {Shown | undefined} */
@@ -45,13 +45,13 @@ export const rewrite = () => shown?.board.rewrite()
 /** The rule set of the battle that is shown. */
 export const shownRuleSet = () => shown?.row?.ruleSetId
 
-/** The version of the game of the battle that is shown. */
-export const shownDigest = () => shown?.digest
+/** The game of the battle that is shown. */
+export const shownGame = () => shown?.game
 
 /** @param {BattleClient<any>} client @param {Status<any>} status @param {Game} game @param {BattleRow} [row] */
 function begin(client, status, game, row) {
   loadLook(game)
-  const next = { board: usesArena(game) ? arena : table, status, row, digest: game.digest }
+  const next = { board: usesArena(game) ? arena : table, status, row, game }
   Object.assign(at('battle').dataset, { kind: next.board === arena ? 'arena' : 'table', role: status.battle?.role })
   for (const id of ['log', 'choices', 'actions', 'refusal']) show(at(id))
   at('battle').className = ''
@@ -73,7 +73,7 @@ function update(battle, status) {
 async function catchUp(client, battle, id) {
   battle.isFetching = true
   while (shown === battle && !battle.status.result) {
-    const game = await fetchGame(id)
+    const game = await fetchGame({ battle: id })
     if (game && shown === battle) return update((shown = begin(client, battle.status, game, game.battles[0])), battle.status)
     await pause(RETRY_MS.later)
   }
@@ -83,17 +83,17 @@ async function catchUp(client, battle, id) {
  * Shows the battle of a status. Calls must not overlap.
  * @param {BattleClient<any>} client
  * @param {Status<any>} status
- * @param {() => Promise<Game>} activeGame
+ * @param {(id?: string) => Promise<Game>} gameWith
  */
-export async function stage(client, status, activeGame) {
+export async function stage(client, status, gameWith) {
   const { battle } = status
   if (!battle) return void (shown = undefined)
   const before = shown?.status.battle
   if (expected && expected.row.id === battle.id && before?.id !== battle.id) shown = begin(client, status, expected.game, expected.row)
   else if (!shown || before?.role !== battle.role || (before.id ?? battle.id) !== battle.id) {
     const { id } = battle
-    const own = id && ((await fetchGame(id)) ?? (await pause(RETRY_MS.first).then(() => fetchGame(id))))
-    const game = own || (await activeGame())
+    const own = id && ((await fetchGame({ battle: id })) ?? (await pause(RETRY_MS.first).then(() => fetchGame({ battle: id }))))
+    const game = own || (await gameWith(status.game))
     // The active look may be of another version, and misread this battle.
     shown = own ? begin(client, status, own, own.battles[0]) : begin(client, status, id ? { ...game, look: null } : game)
   }

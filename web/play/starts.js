@@ -35,7 +35,7 @@ export async function inviteFriend(client, game) {
   const ruleSet = ruleSetOf(game)
   if (!ruleSet.isCorrespondence) return await openRoom()(client, game)
   const [team, options] = joining(game, guest.stored?.name ?? '', teamOf(game), ruleSet)
-  await client.correspondence.invite(team, { ...options, seats: chosenSize(ruleSet), options: chosenOptions(game, ruleSet) })
+  await client.correspondence.invite(team, { ...options, seats: chosenSize(game, ruleSet), options: chosenOptions(game, ruleSet) })
 }
 
 /** @type {Action} */
@@ -50,7 +50,12 @@ const openRoom = size => async (client, game) => {
   await leave(client)
   if (client.status.battle && !client.status.result) return
   const access = size ? { password: randomId() } : { autoStart: true }
-  const room = await client.createRoom({ ...access, ruleSetId: ruleSetOf(game).id, options: chosenOptions(game, ruleSetOf(game)) })
+  const room = await client.createRoom({
+    ...access,
+    game: game.id,
+    ruleSetId: ruleSetOf(game).id,
+    options: chosenOptions(game, ruleSetOf(game)),
+  })
   if (size) wantBattle(room, size)
   await advance(client, game)
 }

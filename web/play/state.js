@@ -10,7 +10,7 @@
  * @property {'connecting' | 'unreachable' | 'ready' | 'otherTab'} phase Only `ready` shows a lobby or a battle.
  * @property {Status<any>} status The client's status, once the game of its battle is loaded.
  * @property {Address} address
- * @property {Game} [game] The active game.
+ * @property {Game} [game] The one that `gameIdOf` names, once it is loaded. Without such a game, the default one.
  * @property {Link & { of: string }} [link] What the server has last said about an address.
  * @property {boolean} [isListOpen] Whether "Your games" is shown over a battle.
  * @property {Notice} [notice]
@@ -34,6 +34,7 @@ const FAILURES = /** @type {const} */ ({
   SEAT_TAKEN: 'seatTaken',
   PLAYER_RECONNECTING: 'mayReturn',
   JOIN_FAILED: 'cannotWatch',
+  GAME_UNKNOWN: 'noSuchGame',
   GAMES_FULL: 'gamesFull',
   REMATCH_DECLINED: 'rematchDeclined',
   REMATCH_UNAVAILABLE: 'noRematch',
@@ -43,6 +44,8 @@ const FAILURES = /** @type {const} */ ({
   LOGIN_ENDED: 'loginEnded',
   REFRESH_TOKEN_INVALID: 'loginEnded',
 })
+
+const BATTLE_ID = /^[\w-]{21}$/
 
 /** @param {Status<any>} status @param {Address} address @returns {State} */
 export const initialState = (status, address) => ({ phase: 'connecting', status, address, dismissed: {}, isBusy: false, navigations: 0 })
@@ -54,10 +57,35 @@ export const playsByCorrespondence = ({ isCorrespondence, battle }) => isCorresp
 export const isInvited = ({ address }) => Boolean(address.room ?? address.invitation)
 
 /** The room, invitation or battle that the address names. @param {State} state */
-export const targetOf = ({ address }) => address.room ?? address.invitation ?? address.game
+export const targetOf = ({ address }) => address.room ?? address.invitation ?? address.battle
 
 /** What has become of the link in the address, if that is known. @param {State} state */
 export const linkOf = state => (state.link && state.link.of === targetOf(state) ? state.link : undefined)
+
+/** The game that the screens outside a battle are about, if anything names one. @param {State} state */
+export function gameIdOf(state) {
+  const [link, { room, queue }] = [linkOf(state), state.status]
+  return link?.game ?? link?.battle?.game ?? room?.config.game ?? queue?.game ?? state.address.game
+}
+
+/** Whether the server offers a game. @param {Game} known Any game's description. @param {string} id */
+export const isOffered = (known, id) => known.id === id || known.games.some(it => it.id === id)
+
+/** Whether the page is about a game that is unknown or retired. @param {State} state */
+export function lacksGame(state) {
+  const id = gameIdOf(state)
+  return Boolean(id && state.game && !isOffered(state.game, id))
+}
+
+/** Returns the game, unless another one has to be loaded. @param {State} state */
+export const loadedGame = state => (lacksGame(state) || [undefined, state.game?.id].includes(gameIdOf(state)) ? state.game : undefined)
+
+/** @param {State} state */
+export const hasSeveralGames = ({ game }) => (game?.games.length ?? 0) > 1
+
+/** Whether the lobby lists the games in place of showing one. @param {State} state */
+export const listsGames = state =>
+  screenOf(state) === 'lobby' && !isInvited(state) && (gameIdOf(state) ? lacksGame(state) : hasSeveralGames(state))
 
 /** Whether the player has lost their private room without asking to. @param {State} state @param {Status<any>} next */
 export const losesRoom = ({ status, isBusy }, next) => Boolean(status.room) && !next.room && !isBusy && next.connection !== 'closed'
@@ -74,7 +102,7 @@ export function screenOf(state) {
   if (state.phase !== 'ready' || closed?.reason === 'replaced') return 'pause'
   if (connection === 'closed') return 'lobby'
   const isShown = playsByCorrespondence(state.status)
-    ? Boolean(battle?.id) && battle?.id === state.address.game
+    ? Boolean(battle?.id) && battle?.id === state.address.battle
     : !result || battle !== state.dismissed.battle
   if (battle && isShown) return 'battle'
   if (state.awaitedRoom) return 'busy'
@@ -95,8 +123,8 @@ function addressAfter({ address, navigations, status: before }, status) {
   if (navigations > 0) return next
   // Another client has started this battle from a private room, or has opened the one that was shown.
   const isFromRoom = playsByCorrespondence(status) && battle?.id && battle.id === room?.battleRoomId && battle.id !== before.battle?.id
-  if (isFromRoom) return { ...next, game: battle.id }
-  return !battle && before.battle?.id === address.game ? { ...next, game: undefined } : next
+  if (isFromRoom) return { ...next, battle: battle.id }
+  return !battle && before.battle?.id === address.battle ? { ...next, battle: undefined } : next
 }
 
 /** Whether an invitation that waited for more players is gone, and has started no battle. @param {State} state @param {Status<any>} next */
@@ -132,8 +160,11 @@ const transitions = {
   /** Another player has taken the place of the one before. @param {State} state @param {{ status: Status<any> }} event */
   playerChanged: (state, { status }) => ({ ...state, status, notice: undefined }),
 
-  /** @param {State} state @param {{ game: Game }} event */
-  game: (state, { game }) => ({ ...state, game }),
+  /** `?game=` also takes a battle's ID, as in emails that have been sent. A game with that ID comes first. @param {State} state @param {{ game: Game }} event */
+  game(state, { game }) {
+    const id = state.address.game ?? ''
+    return withAddress({ ...state, game }, BATTLE_ID.test(id) && !isOffered(game, id) ? { game: undefined, battle: id } : {})
+  },
 
   /** An invitation that has been accepted, or a room that has closed, leads to its battle. @param {State} state @param {{ link: Link & { of: string } }} event @returns {State} */
   link(state, { link }) {
@@ -141,10 +172,11 @@ const transitions = {
     if (link.isGone)
       return isInvited(state)
         ? { ...declined(state), notice: { key: 'roomGone' } }
-        : { ...withAddress(state, { game: undefined }), notice: { key: 'gameGone' } }
-    if (link.seated !== undefined || !link.battle) return { ...state, link }
+        : { ...withAddress(state, { battle: undefined }), notice: { key: 'gameGone' } }
+    // The player stays with the game that they were invited to.
+    if (link.seated !== undefined || !link.battle) return withAddress({ ...state, link }, hasSeveralGames(state) ? { game: link.game } : {})
     return {
-      ...withAddress(state, { room: undefined, invitation: undefined, game: link.battle.id }),
+      ...withAddress(state, { room: undefined, invitation: undefined, battle: link.battle.id }),
       link: { ...link, of: link.battle.id },
     }
   },
@@ -162,10 +194,10 @@ const transitions = {
   /** @param {State} state @param {{ address: Address }} event */
   address: (state, { address }) => withAddress(state, address),
 
-  /** The player has asked for a correspondence battle or, without an ID, for something else. @param {State} state @param {{ game?: string }} event */
-  chosen: (state, { game }) => ({
-    ...withAddress(game ? declined(state) : state, { game }),
-    link: game ? undefined : state.link,
+  /** The player has asked for a correspondence battle or, without an ID, for something else. @param {State} state @param {{ battle?: string }} event */
+  chosen: (state, { battle }) => ({
+    ...withAddress(battle ? declined(state) : state, { battle }),
+    link: battle ? undefined : state.link,
     notice: undefined,
     isListOpen: false,
   }),

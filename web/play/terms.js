@@ -28,11 +28,11 @@ function sizesOf(ruleSet) {
   return ruleSet.isCorrespondence ? Array.from({ length: max + 1 }, (_, size) => size).slice(Math.max(min, 2)) : []
 }
 
-/** The size of the player's next invitation, unless it is the smallest. @param {RuleSet} ruleSet */
-export const chosenSize = ruleSet =>
+/** The size of the player's next invitation, unless it is the smallest. @param {Game} game @param {RuleSet} ruleSet */
+export const chosenSize = (game, ruleSet) =>
   sizesOf(ruleSet)
     .slice(1)
-    .find(size => size === Number(tab.get('size')))
+    .find(size => size === Number(tab.get(`size.${game.name}`)))
 
 /** Another version of the game may have other options. @param {Game} game @param {RuleSet} ruleSet */
 const keyOf = ({ digest }, { id }) => `options ${digest} ${id}`
@@ -60,10 +60,10 @@ function optionsForm({ options = {} }, values, send) {
   return fields.length > 0 && h('div', { onchange: submit, onclick }, forms.draw([schema], send, words()))
 }
 
-/** @param {RuleSet} ruleSet */
-function sizeField(ruleSet) {
-  const sizes = sizesOf(ruleSet).map(size => h('option', { value: size, selected: size === chosenSize(ruleSet) }, size))
-  const onchange = (/** @type {any} */ { target }) => tab.set('size', target.value)
+/** @param {Game} game @param {RuleSet} ruleSet */
+function sizeField(game, ruleSet) {
+  const sizes = sizesOf(ruleSet).map(size => h('option', { value: size, selected: size === chosenSize(game, ruleSet) }, size))
+  const onchange = (/** @type {any} */ { target }) => tab.set(`size.${game.name}`, target.value)
   return sizes.length > 1 && h('label', { class: 'field' }, h('span', null, words().players), h('select', { id: 'size', onchange }, sizes))
 }
 
@@ -83,6 +83,6 @@ export function drawTerms({ game, ruleSet, room }, me, configure) {
     tab.set(keyOf(game, ruleSet), JSON.stringify(options))
     if (room) configure(/** @type {Values} */ (options))
   }
-  const fields = [!room && sizeField(ruleSet), optionsForm(ruleSet, values, send)]
+  const fields = [!room && sizeField(game, ruleSet), optionsForm(ruleSet, values, send)]
   show(at('terms'), fields.some(Boolean) && h('details', { key, open: Boolean(room) }, h('summary', null, words().terms), fields))
 }

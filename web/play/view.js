@@ -6,18 +6,29 @@ import { INITIAL_STATUS } from '../web/client/status.js'
 import { show } from '../web/dom.js'
 import { drawAccount } from './account.js'
 import * as actions from './actions.js'
+import { homeOf } from './address.js'
 import { canNotify, drawAttention, hasSound, notifies } from './attention.js'
 import { at, reveal } from './dom.js'
 import { drawBack, drawGames, offersElsewhere, waitingGuestOf } from './games.js'
 import { EARLIER_MAX, hasLogin } from './guest.js'
 import { drawLink, isFull } from './link.js'
-import { drawLobby, ruleSetOf, teamPicker } from './lobby.js'
+import { drawGameList, drawLobby, ruleSetOf, teamPicker } from './lobby.js'
 import { drawRoom } from './members.js'
 import { drawRematch } from './rematch.js'
 import { askingRivalOf, playerIn } from './room.js'
-import { tick } from './stage.js'
+import { shownGame, tick } from './stage.js'
 import { rematch } from './starts.js'
-import { headerKeyOf, isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
+import {
+  gameIdOf,
+  hasSeveralGames,
+  headerKeyOf,
+  isInvited,
+  lacksGame,
+  linkOf,
+  listsGames,
+  playsByCorrespondence,
+  screenOf,
+} from './state.js'
 import { PLAYER } from './storage.js'
 import { redraw } from './store.js'
 import { drawTerms, seatsOf } from './terms.js'
@@ -49,6 +60,8 @@ const PARTS = /** @type {const} */ ([
   'earlier',
   'others',
   'community',
+  'catalogue',
+  'all-games',
 ])
 /** @typedef {Partial<Record<(typeof PARTS)[number], unknown>>} Parts */
 
@@ -63,7 +76,10 @@ export function draw(state) {
   if (!parts.room) show(at('room-team'))
   // The header has the game's title on every screen.
   const changed = () => (redraw(), actions.refreshRatings())
-  if (game) drawLobby(game, me, { isInvited: isInvited(state), isInRoom: screen === 'room', watch: actions.watch, changed })
+  const played = screen === 'battle' && shownGame()
+  const shown = played && played.id !== game?.id ? played : game
+  if (game && listsGames(state)) drawGameList(game.games)
+  else if (shown) drawLobby(shown, me, { isInvited: isInvited(state), isInRoom: screen === 'room', watch: actions.watch, changed })
   drawHeader(state)
   drawAttention(isReplaced(state) ? undefined : status, me, askingRivalOf(status.room, me))
   tick()
@@ -90,24 +106,28 @@ function pauseScreen(state) {
 function lobbyScreen(state, me) {
   const { status, address, game } = state
   const [link, hasInvitation] = [linkOf(state), isInvited(state)]
-  const hasCorrespondence = address.game || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)
-  const hasTerms = game && !hasInvitation && !needsLogin()
-  drawLink(link, hasInvitation, game, guest.stored?.playerId ?? '', actions.watch)
+  const hasCorrespondence = address.battle || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)
+  const isList = listsGames(state)
+  const hasTerms = game && !isList && !hasInvitation && !needsLogin()
+  at('all-games').setAttribute('href', homeOf())
+  drawLink(link, hasInvitation, isList ? undefined : game, guest.stored?.playerId ?? '', actions.watch)
   drawStart(state)
   if (hasTerms) drawTerms({ game, ruleSet: ruleSetOf(game) }, me, actions.configureRoom)
   const { become, switchTo } = actions
   // The link to another player's game asks for their login.
-  const isOwn = !address.game || link?.battle?.players.some(({ id }) => id === me)
+  const isOwn = !address.battle || link?.battle?.players.some(({ id }) => id === me)
   drawAccount(guest, { canBind: status.connection === 'online' && Boolean(isOwn), become, switchTo, changed: redraw })
   return {
     ...drawCard(state, me, !hasInvitation && !link),
-    start: !needsLogin(),
+    catalogue: isList,
+    'all-games': !isList && hasSeveralGames(state),
+    start: !isList && !needsLogin(),
     invited: hasInvitation || link,
     terms: hasTerms,
     account: hasLogin(guest.stored) || needsLogin() || hasCorrespondence,
     earlier: guest.earlier.length > 0,
     others: true,
-    community: !hasInvitation,
+    community: !isList && !hasInvitation,
   }
 }
 
@@ -177,7 +197,8 @@ function drawCard(state, me, isHome) {
   show(at('counts'), status.connection === 'online' && counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
   const ticket = status.correspondence?.tickets.find(({ invitation }) => invitation)
   const shared = status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''
-  at('second').setAttribute('href', `?player=2${shared}`)
+  const id = hasSeveralGames(state) && gameIdOf(state)
+  at('second').setAttribute('href', `?player=2${shared || (id ? `&game=${id}` : '')}`)
   // The list comes first, unless the player has come for something else.
   drawList(state, me, isHome ? 'games-first' : 'games-last')
   return { lobby: true, games: true, back: !isHome && hasGames(state) }
@@ -191,7 +212,7 @@ function drawList({ status, game }, me, place) {
     isLocked: Boolean(guest.client?.fighting) && !status.isCorrespondence,
     open: actions.openGame,
     cancel: actions.cancelTicket,
-    accept: offer => actions.start(rematch(offer)),
+    accept: offer => actions.start(rematch(offer), offer.game),
     decline: actions.declineRematch,
     changed: redraw,
   })
@@ -220,8 +241,8 @@ function drawHeader(state) {
 }
 
 /** Returns what the lobby says first. @param {State} state */
-function noticeOf({ status: { closed }, notice }) {
-  const say = words()
+function noticeOf(state) {
+  const [{ closed }, { notice }, say] = [state.status, state, words()]
   const until =
     closed?.until && new Date(closed.until).toLocaleString(document.documentElement.lang, { dateStyle: 'medium', timeStyle: 'short' })
   const reason = closed?.message ? ` ${say.because(closed.message)}` : ''
@@ -229,5 +250,6 @@ function noticeOf({ status: { closed }, notice }) {
   if (closed?.reason === 'erased') return say.erased
   if (closed?.code === 'DISCONNECTED') return say.ended + reason
   if (notice && !headerKeyOf(notice)) return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
+  if (listsGames(state) && lacksGame(state)) return say.noSuchGame
   return needsLogin() ? say.noGuests : ''
 }

@@ -91,7 +91,7 @@ test("a closed room's link shows its last result", async () => {
   await press(ann, 'win')
   for (const page of [bob, ann]) await press(page, 'Back to the start')
   const cy = await open(link)
-  await cy.waitForURL(/game=/)
+  await cy.waitForURL(/battle=/)
   await says(cy, 'Ann has won')
 })
 
