@@ -6,6 +6,7 @@ import { isTree } from '../web/game/json.js'
 import { count, number, plain, span, time } from '../web/words.js'
 import { announce, closeRoom } from './actions.js'
 import { ask } from './api.js'
+import { gameName } from './games.js'
 import { button, head, meter, nameOf, nothing } from './parts.js'
 import { links, outcome, presence, versus } from './rooms.js'
 import { app, mayAct, since } from './state.js'
@@ -84,6 +85,7 @@ async function fromRoom(signal) {
     head(found.end ? '#/ended' : '#/rooms', 'Battles', links(found.players)),
     facts(
       found.end ? outcome(found.players, found.end) : presence(found),
+      gameName(found) && `Game: ${found.game}`,
       ...seating(found.players, found.stateNow, found.end),
       found.end ? ['Started ', time(found.startedAt)] : `Running for ${span(since(found.startedAt))}`,
       `Coordinator: node ${found.home}`,
@@ -111,6 +113,7 @@ function fromReport(found) {
     head('#/battles', 'Reports', links(found.players)),
     facts(
       found.endedAt ? outcome(found.players, found) : 'No result is recorded',
+      gameName(found) && `Game: ${found.game}`,
       ...seating(found.players, found.state, found.result),
       ['Started ', time(found.startedAt)],
       found.seconds !== null && `Lasted ${span(found.seconds * 1000)}`,

@@ -210,7 +210,7 @@ function login(why) {
   clearTimeout(timer)
   asking?.abort()
   forgetToken()
-  Object.assign(app, { me: null, overview: null, lost: null })
+  Object.assign(app, { me: null, overview: null, game: '', lost: null })
   draw = null
   forget()
   show(place('bar'))

@@ -5,6 +5,7 @@ import { number, prose, span, time } from '../web/words.js'
 import { drain, giveLead } from './actions.js'
 import { condition, isMissing, label, leaderOf, machine } from './cluster.js'
 import { findings } from './findings.js'
+import { gamesCard } from './games.js'
 import { button, meter, state, table } from './parts.js'
 import { past, start } from './past.js'
 import { plot, points, roundUp } from './plot.js'
@@ -26,7 +27,13 @@ export async function now() {
   return () => {
     const overview = app.overview
     if (!overview) return null
-    return [!app.lost && verdict(overview), cluster(overview), numbers(overview), h('div', { class: 'pair' }, services(overview), latest())]
+    return [
+      !app.lost && verdict(overview),
+      cluster(overview),
+      numbers(overview),
+      gamesCard(overview.games),
+      h('div', { class: 'pair' }, services(overview), latest()),
+    ]
   }
 }
 

@@ -4,6 +4,7 @@ import { h } from '../web/dom.js'
 import { count, number, span, time } from '../web/words.js'
 import { announce, ban, erase, kick, liftBan } from './actions.js'
 import { ask, byId } from './api.js'
+import { gameColumn, gameFilter, gameName, ofChosenGame } from './games.js'
 import { button, head, nameOf, nothing, player as link, state, table } from './parts.js'
 import { app, mayAct } from './state.js'
 
@@ -94,10 +95,12 @@ const RESULTS = { won: 'good', lost: 'off', draw: 'off', open: 'note', abandoned
 export async function player(id, signal) {
   /** @type {import('./types.js').Player} */
   const found = await ask(`players/${encodeURIComponent(byId(id))}`, { signal })
-  const { playerId, playerName, sessions, stats, ratings, blocked, battles, ban: banned, externalId, correspondence = [] } = found
-  const running = correspondence.filter(battle => battle.msLeft !== null)
+  const { playerId, playerName, sessions, stats, blocked, ban: banned, externalId, correspondence = [] } = found
+  const running = ofChosenGame(correspondence.filter(battle => battle.msLeft !== null))
+  const [ratings, battles] = [ofChosenGame(found.ratings), ofChosenGame(found.battles)]
+  const rows = [...found.ratings, ...found.battles, ...correspondence]
   return () => [
-    head('#/players', 'Players', h('bdi', null, playerName || playerId)),
+    head('#/players', 'Players', h('bdi', null, playerName || playerId), gameFilter(rows)),
     h(
       'ul',
       { class: 'facts' },
@@ -160,13 +163,14 @@ export async function player(id, signal) {
         'Ratings',
         [
           { name: 'Rule set', kind: 'first', cell: rated => rated.ruleSetId },
+          ...gameColumn(rows),
           { name: 'Rating', kind: 'number', cell: rated => number(rated.rating) },
           { name: 'Rank', kind: 'number', cell: rated => number(rated.rank) },
           { name: 'Battles', kind: 'number', cell: rated => number(rated.battles) },
           { name: 'Won', kind: 'number', cell: rated => number(rated.wins) },
         ],
         ratings,
-        rated => rated.ruleSetId,
+        rated => `${rated.game}/${rated.ruleSetId}`,
       ),
     ],
     running.length > 0 && [
@@ -182,6 +186,7 @@ export async function player(id, signal) {
               return h('a', { href: `#/rooms/${roomId}` }, others.length ? names(others) : 'none')
             },
           },
+          ...gameColumn(rows),
           { name: 'Turn', kind: 'bare', cell: battle => (battle.isYourTurn ? state('note', 'has to move') : state('off', 'waits')) },
           { name: 'Time left', kind: 'number', cell: battle => span(battle.msLeft ?? 0) },
           { name: 'Rule set', kind: 'wide', cell: battle => battle.ruleSetId },
@@ -192,7 +197,7 @@ export async function player(id, signal) {
     ],
     h('h2', null, 'Recent battles'),
     battles.length === 0
-      ? nothing('None yet.')
+      ? nothing(app.game ? `None of ${app.game}.` : 'None yet.')
       : table(
           'Recent battles',
           [
@@ -201,6 +206,7 @@ export async function player(id, signal) {
               kind: 'first',
               cell: ({ battleId, opponents }) => h('a', { href: `#/battles/of/${battleId}` }, opponents.length ? names(opponents) : 'none'),
             },
+            ...gameColumn(rows),
             ...(battles.some(({ partners }) => partners.length > 0) ? [PARTNERS] : []),
             {
               name: 'Result',
@@ -218,6 +224,9 @@ export async function player(id, signal) {
 /** @param {import('./types.js').Player} player */
 function whereabouts({ roomId, ticket, sessions }) {
   if (roomId) return state('good', h('a', { href: `#/rooms/${roomId}` }, 'In a battle'))
-  if (ticket) return state('note', h('a', { href: '#/queue' }, `In the queue for ${span(ticket.waitedMs)}`))
+  if (ticket) {
+    const game = gameName(ticket)
+    return state('note', h('a', { href: '#/queue' }, 'In the queue', game && ` of ${game}`, ` for ${span(ticket.waitedMs)}`))
+  }
   return sessions.length ? state('good', 'Connected') : state('off', 'Disconnected')
 }

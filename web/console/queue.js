@@ -3,7 +3,9 @@
 import { h } from '../web/dom.js'
 import { count, number, span } from '../web/words.js'
 import { ask } from './api.js'
+import { gameColumn, gameFilter, gameQuery } from './games.js'
 import { nothing, player, state, table } from './parts.js'
+import { app } from './state.js'
 
 /** A ticket as old as this fills its bar. */
 const LONG_MS = 60_000
@@ -11,11 +13,14 @@ const LONG_MS = 60_000
 /** @param {string} _ @param {AbortSignal} signal */
 export async function queue(_, signal) {
   /** @type {{total: number, tickets: import('./types.js').Ticket[]}} */
-  const { total, tickets } = await ask('queue', { signal })
+  const { total, tickets } = await ask(`queue?${gameQuery()}`, { signal })
   return () => [
-    h('header', { class: 'head' }, h('h1', null, 'Queue')),
+    h('header', { class: 'head' }, h('h1', null, 'Queue'), gameFilter(tickets)),
     tickets.length === 0
-      ? nothing('The queue is empty.', 'Players who are looking for an opponent appear here until they are matched.')
+      ? nothing(
+          app.game ? `The queue of ${app.game} is empty.` : 'The queue is empty.',
+          'Players who are looking for an opponent appear here until they are matched.',
+        )
       : [
           h(
             'p',
@@ -27,6 +32,7 @@ export async function queue(_, signal) {
             [
               { name: 'Wait time', kind: 'first', cell: ticket => [h('b', null, span(ticket.waitedMs)), age(ticket.waitedMs)] },
               { name: 'Player', cell: ticket => player(ticket.playerId, ticket.playerName) },
+              ...gameColumn(tickets),
               { name: 'Rule set', cell: ticket => ticket.ruleSetId ?? h('span', { class: 'soft' }, '–') },
               { name: 'Rating', kind: 'number', cell: ticket => ticket.rating !== null && number(ticket.rating) },
               { name: 'Reason', kind: 'wide', cell: ticket => state(ticket.state === 'suspended' ? 'warn' : 'off', ticket.why) },

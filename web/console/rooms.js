@@ -3,8 +3,9 @@
 import { h } from '../web/dom.js'
 import { count, number, span, time } from '../web/words.js'
 import { ask } from './api.js'
+import { gameColumn, gameFilter, gameQuery, ofChosenGame } from './games.js'
 import { choice, nameOf, nothing, player, state, table } from './parts.js'
-import { since } from './state.js'
+import { app, since } from './state.js'
 import { endReason } from './tell.js'
 
 /** @typedef {import('./types.js').Room} Room */
@@ -19,21 +20,24 @@ const KINDS = [
   ['#/battles', 'Reports'],
 ]
 
-/** @param {string} chosen */
-const top = chosen => h('header', { class: 'head' }, h('h1', null, 'Battles'), choice('Battle filter', KINDS, chosen))
+/** @param {string} chosen @param {{game: string}[]} rows */
+const top = (chosen, rows) =>
+  h('header', { class: 'head' }, h('h1', null, 'Battles'), gameFilter(rows), choice('Battle filter', KINDS, chosen))
+
+const wanted = () => (app.game ? `battles of ${app.game}` : 'battles')
 
 /** @param {string} _ @param {AbortSignal} signal */
 export async function running(_, signal) {
   /** @type {{total: number, rooms: Room[]}} */
-  const { total, rooms } = await ask('rooms?state=live', { signal })
+  const { total, rooms } = await ask(`rooms?state=live&${gameQuery()}`, { signal })
   const inTrouble = rooms.filter(({ players }) =>
     players.some(seat => seat.state === 'lost' || (seat.state === 'gone' && players.length <= 2)),
   )
   const rest = rooms.filter(room => !inTrouble.includes(room))
   return () => [
-    top('#/rooms'),
+    top('#/rooms', rooms),
     rooms.length === 0
-      ? nothing('No battles are running.', 'A room opens when players are matched.')
+      ? nothing(`No ${wanted()} are running.`, 'A room opens when players are matched.')
       : [
           h(
             'p',
@@ -47,6 +51,7 @@ export async function running(_, signal) {
             'Running battles',
             [
               { name: 'Players', kind: 'first', cell: room => h('a', { href: `#/rooms/${room.roomId}` }, versus(room.players)) },
+              ...gameColumn(rooms),
               { name: 'State', kind: 'wide', cell: presence },
               { name: 'Duration', kind: 'number', cell: room => span(since(room.startedAt)) },
               { name: 'Inputs', kind: 'number', cell: room => number(room.inputs) },
@@ -62,17 +67,18 @@ export async function running(_, signal) {
 /** @param {string} _ @param {AbortSignal} signal */
 export async function ended(_, signal) {
   /** @type {{total: number, rooms: Room[]}} */
-  const { total, rooms } = await ask('rooms?state=ended', { signal })
+  const { total, rooms } = await ask(`rooms?state=ended&${gameQuery()}`, { signal })
   return () => [
-    top('#/ended'),
+    top('#/ended', rooms),
     rooms.length === 0
-      ? nothing('No battles have ended recently.', 'Older battles are listed under Reports.')
+      ? nothing(`No ${wanted()} have ended recently.`, 'Older battles are listed under Reports.')
       : [
           total > rooms.length && h('p', { class: 'soft' }, `${number(total)} rooms; showing ${rooms.length}.`),
           table(
             'Recently ended battles',
             [
               { name: 'Players', kind: 'first', cell: room => h('a', { href: `#/rooms/${room.roomId}` }, versus(room.players)) },
+              ...gameColumn(rooms),
               { name: 'Result', kind: 'wide', cell: room => outcome(room.players, room.end) },
               { name: 'Started', kind: 'number', cell: room => time(room.startedAt) },
               { name: 'Inputs', kind: 'number', cell: room => number(room.inputs) },
@@ -89,30 +95,34 @@ export async function reports(page, signal) {
   const offset = (Number(page) || 0) * PAGE
   /** @type {{total: number, battles: BattleRow[]}} */
   const { total, battles } = await ask(`battles?offset=${offset}&limit=${PAGE}`, { signal })
+  const shown = ofChosenGame(battles)
   return () => [
-    top('#/battles'),
+    top('#/battles', battles),
     battles.length === 0
       ? nothing('No reports.', 'Each battle produces a report, unless reports are disabled.')
       : [
-          table(
-            'Battle reports',
-            [
-              {
-                name: 'Players',
-                kind: 'first',
-                cell: battle => h('a', { href: `#/battles/of/${battle.battleId}` }, versus(battle.players)),
-              },
-              {
-                name: 'Result',
-                kind: 'wide',
-                cell: battle => (battle.endedAt ? outcome(battle.players, battle) : state('good', 'running')),
-              },
-              { name: 'Started', kind: 'number', cell: battle => time(battle.startedAt) },
-              { name: 'Duration', kind: 'number', cell: battle => battle.seconds !== null && span(battle.seconds * 1000) },
-            ],
-            battles,
-            battle => battle.battleId,
-          ),
+          shown.length === 0
+            ? nothing(`This page has no ${wanted()}.`)
+            : table(
+                'Battle reports',
+                [
+                  {
+                    name: 'Players',
+                    kind: 'first',
+                    cell: battle => h('a', { href: `#/battles/of/${battle.battleId}` }, versus(battle.players)),
+                  },
+                  ...gameColumn(battles),
+                  {
+                    name: 'Result',
+                    kind: 'wide',
+                    cell: battle => (battle.endedAt ? outcome(battle.players, battle) : state('good', 'running')),
+                  },
+                  { name: 'Started', kind: 'number', cell: battle => time(battle.startedAt) },
+                  { name: 'Duration', kind: 'number', cell: battle => battle.seconds !== null && span(battle.seconds * 1000) },
+                ],
+                shown,
+                battle => battle.battleId,
+              ),
           pages(offset, total),
         ],
   ]

@@ -4,6 +4,7 @@
  * @type {{
  *   me: import('./types.js').Me | null,
  *   overview: import('./types.js').Overview | null,
+ *   game: string,
  *   lost: {since: Date, why: string} | null,
  *   redraw: () => void,
  *   refresh: () => void,
@@ -12,6 +13,8 @@
 export const app = {
   me: null,
   overview: null,
+  /** The game to which lists are limited, or empty for all. It stays while other pages are looked at. */
+  game: '',
   /** Set while the node that serves this page gives no answer. */
   lost: null,
   /** Draws again from what is known. */

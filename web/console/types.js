@@ -22,6 +22,8 @@
  *
  * @typedef {{name: 'redis' | 'database' | 'mirror', state: 'off' | 'up' | 'away' | 'refuses', text: string}} Service
  *
+ * @typedef {{id: string, pack: string, isDefault: boolean, isRetired: boolean, rooms: number, tickets: number}} Game
+ *
  * @typedef {object} Overview
  * @property {string} at
  * @property {number} seenBy whose view it is: the leader's, where it can be asked
@@ -36,6 +38,7 @@
  * @property {{connected: number, disconnected: number, openGuests: number | null}} players
  * @property {{waiting: number, active: number, ended: number}} rooms
  * @property {{size: number, averageWaitMs: number}} queue
+ * @property {Game[]} games a retired one only while it has battles
  * @property {Service[]} services
  * @property {number[]} erasures changes when an erasure begins or ends
  *
@@ -43,6 +46,7 @@
  * @property {string} playerId
  * @property {string} playerName
  * @property {string} sessionId
+ * @property {string} game
  * @property {string | null} ruleSetId
  * @property {number | null} rating
  * @property {number | null} node
@@ -54,6 +58,7 @@
  *
  * @typedef {object} Room
  * @property {string} roomId
+ * @property {string} game
  * @property {'waiting' | 'active' | 'ended'} state
  * @property {number} home
  * @property {string} pack
@@ -64,6 +69,7 @@
  *
  * @typedef {object} BattleRow
  * @property {string} battleId
+ * @property {string} game
  * @property {string | null} roomId
  * @property {{playerId: string, playerName: string}[]} players
  * @property {string} startedAt
@@ -90,15 +96,15 @@
  * @property {string} playerName
  * @property {boolean} isRegistered
  * @property {string | null} [externalId]
- * @property {{roomId: string, ruleSetId: string, opponentName: string, players?: {id: string, name: string}[], isYourTurn: boolean, msLeft: number | null}[]} [correspondence]
+ * @property {{roomId: string, game: string, ruleSetId: string, opponentName: string, players?: {id: string, name: string}[], isYourTurn: boolean, msLeft: number | null}[]} [correspondence]
  * @property {{sessionId: string, node: number, address: string, since: string, isProven: boolean}[]} sessions
  * @property {string | null} roomId
- * @property {{waitedMs: number} | null} ticket
+ * @property {{game: string, waitedMs: number} | null} ticket
  * @property {{battles: number, wins: number, losses: number, draws: number} | null} stats
- * @property {{ruleSetId: string, rating: number, rank: number, battles: number, wins: number}[]} ratings the best first
+ * @property {{game: string, ruleSetId: string, rating: number, rank: number, battles: number, wins: number}[]} ratings the best first
  * @property {{playerId: string, playerName: string}[]} blocked whom the player does not want to meet
  * @property {{by: string, reason: string, until: string | null} | null} ban
- * @property {{battleId: string, opponents: string[], partners: string[], result: 'won' | 'lost' | 'draw' | 'open' | 'abandoned', startedAt: string}[]} battles
+ * @property {{battleId: string, game: string, opponents: string[], partners: string[], result: 'won' | 'lost' | 'draw' | 'open' | 'abandoned', startedAt: string}[]} battles
  *
  * @typedef {object} Sample
  * @property {number} at
