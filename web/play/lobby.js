@@ -144,7 +144,7 @@ export function drawGameList(games) {
   const say = words()
   setBrand(say.games, 'icon.svg')
   at('meadow').hidden = at('cover').hidden = at('quick').hidden = true
-  show(at('title'), say.chooseGame)
+  show(at('title'), say.games)
   show(at('about'))
   drawCatalogue(games)
 }
