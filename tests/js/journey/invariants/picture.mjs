@@ -105,6 +105,9 @@ async function wrongBattle(tab, { rooms }) {
     return
   }
   const { sequenceId = -1, ...state } = data
+  // The battle may have started after the operator's routes were read. The step must not settle before the ledger has it.
+  const isListed = rooms.some(({ players }) => players.every(({ playerId }) => state.players.some(({ id }) => id === playerId)))
+  if (!isListed) return wrong('unlisted', `${name} has a battle that the operator does not see`)
   const isSeated = state.players.some(({ id }) => id === player.id)
   if (!battle && tab.isLegacy && player.absences.length > 0 && !hasSurrendered(tab, rooms)) return
   if (!battle) return wrong(isSeated ? 'seat' : 'gallery', `${name} is in the lobby, but getState has a running battle`)
