@@ -3,6 +3,15 @@
 /** The server keeps a question for 25 s when there is nothing new. */
 const DEADLINE_MS = 35_000
 
+/** The directories of the packs that have rules, and the one that `?game=` names. */
+export const games = { names: /** @type {string[]} */ ([]), at: 0 }
+
+/** Finds the pack that the page is about. An unknown name gets the first one. */
+export async function findGame() {
+  games.names = /** @type {any} */ (await ask('games').catch(() => []))
+  games.at = Math.max(games.names.indexOf(new URLSearchParams(location.search).get('game') ?? ''), 0)
+}
+
 /** The server says no; its message is for people. */
 export class Refusal extends Error {}
 
@@ -21,7 +30,7 @@ export async function ask(path, { body, signal } = {}) {
   let status = 0
   let answer
   try {
-    const response = await fetch(`api/${path}`, request)
+    const response = await fetch(games.at ? `api/${games.at}/${path}` : `api/${path}`, request)
     status = response.status
     answer = await response.json()
   } catch {

@@ -3,7 +3,7 @@
 import { h, show } from '../web/dom.js'
 import { sign } from '../web/sign.js'
 import { clock, count, span } from '../web/words.js'
-import { ask, Refusal } from './api.js'
+import { ask, findGame, games, Refusal } from './api.js'
 import { printed, tellStep, timeline } from './history.js'
 import { label, same, short } from '../web/game/json.js'
 import { drawLooks, lookFault, lookLoads } from './looks.js'
@@ -242,6 +242,9 @@ const button = (word, onclick, { key, look = '', off = false } = {}) =>
     key && h('kbd', { 'aria-hidden': true }, key),
   )
 
+/** @param {{target: HTMLSelectElement}} event */
+const openGame = ({ target }) => location.assign(`?${new URLSearchParams({ game: target.value })}`)
+
 /** @param {Scene} scene */
 function bar({ pack, seed, seatCounts, teams, players, end, replayed, fault, problems }) {
   const off = isOver()
@@ -267,6 +270,12 @@ function bar({ pack, seed, seatCounts, teams, players, end, replayed, fault, pro
       ' ',
       h('small', { class: 'soft', title: pack && `Digest ${pack.digest}, loaded in ${span(pack.loaded)}` }, pack?.version),
     ),
+    games.names.length > 1 &&
+      h(
+        'select',
+        { class: 'entry', 'aria-label': 'Game', onchange: openGame },
+        games.names.map((name, at) => h('option', { value: name, selected: at === games.at }, name)),
+      ),
     // It flashes each time.
     h('p', { id: 'note', class: 'soft small', role: 'status' }, reloaded && h('span', { key: String(app.reloaded?.getTime()) }, reloaded)),
     h(
@@ -449,4 +458,4 @@ addEventListener('keydown', event => {
   does()
 })
 
-follow()
+findGame().then(follow)

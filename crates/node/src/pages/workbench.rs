@@ -1,8 +1,8 @@
 //! `/rules/`: the workbench page of `serverv2 dev`, on which authors try the rules in their packs directory.
 //!
-//! The page is in `web/rules/`, and `serverv2_rules::workbench` runs its battle. This module watches the pack
-//! directory. When a file changes, the workbench battle continues with the new rules, and the server uses them for new
-//! battles.
+//! The page is in `web/rules/`, and `serverv2_rules::workbench` runs a battle for each pack. This module watches
+//! the packs' directories. When a file changes, that battle continues with the new rules, and the server uses them for
+//! new battles.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use serverv2_battle::manifest::PackError;
 use serverv2_battle::scripted::pack::LocalPack;
 use serverv2_battle::scripted::{self, pack};
 use serverv2_config::Settings;
-use serverv2_machine::{GameId, Machine};
+use serverv2_machine::{GameChange, GameId, Machine};
 use serverv2_rules::author::{save_recorded, with_sources};
 use serverv2_rules::workbench::{PackHooks, Scene, SceneError, Workbench, WorkbenchError};
 use serverv2_rules::{Bundle, Limits};
@@ -50,7 +50,19 @@ struct WorkbenchState {
 
 /// Returns the routes of the page and its API, or `None` if no pack has rules.
 pub fn router(app: &Arc<App>) -> Option<Router> {
-    let dir = rules_dir(&app.settings)?;
+    let (mut router, mut names) = (files::page_routes("rules"), Vec::new());
+    for (at, dir) in rules_dirs(&app.settings).enumerate() {
+        names.push(dir.file_name().unwrap_or_default().to_string_lossy().into_owned());
+        let path = if at == 0 { "/rules/api".to_owned() } else { format!("/rules/api/{at}") };
+        router = router.nest(&path, api(app, dir, at == 0));
+    }
+    let has_rules = !names.is_empty();
+    let list = get(move || std::future::ready(Json(names.clone())));
+    has_rules.then(|| router.route("/rules/api/games", list))
+}
+
+/// Starts the workbench of one pack, and returns its routes.
+fn api(app: &Arc<App>, dir: PathBuf, is_default: bool) -> Router {
     // Take the fingerprint before reading, so that a save in between is detected as a change.
     let known = fingerprint(&dir);
     let first = read(&dir).map(|local| with_sources(&local.bundle, &dir));
@@ -65,8 +77,8 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
         changed,
         bundle,
     });
-    tokio::spawn(watch_rules(app.clone(), state.clone(), dir, known));
-    let api = Router::new()
+    tokio::spawn(watch_rules(app.clone(), state.clone(), dir, known, is_default));
+    Router::new()
         .route("/scene", get(scene))
         .route("/look", get(current_look))
         .route("/look-fault", get(look_fault))
@@ -77,15 +89,18 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
         .route("/random", post(play_random))
         .route("/back", post(back))
         .route("/save", post(save))
-        .with_state(state);
-    let router = Router::new().nest("/rules/api", api).merge(files::page_routes("rules"));
-    Some(router)
+        .with_state(state)
 }
 
-/// Returns the first directory whose pack has rules, even if they fail to load.
+/// Returns the directories whose packs have rules, even if they fail to load.
+fn rules_dirs(settings: &Settings) -> impl Iterator<Item = PathBuf> + use<> {
+    let dirs = settings.packs_dir.as_deref().and_then(|dir| engines::pack_dirs(dir).ok());
+    dirs.into_iter().flatten().filter(|dir| !matches!(pack::read(dir), Ok(None)))
+}
+
+/// Returns the directory of the default game, if any pack has rules.
 pub fn rules_dir(settings: &Settings) -> Option<PathBuf> {
-    let dirs = engines::pack_dirs(settings.packs_dir.as_deref()?).ok()?;
-    dirs.into_iter().find(|dir| !matches!(pack::read(dir), Ok(None)))
+    rules_dirs(settings).next()
 }
 
 pub(crate) fn read(dir: &Path) -> Result<LocalPack, Box<SceneError>> {
@@ -120,6 +135,7 @@ async fn watch_rules(
     state: Arc<WorkbenchState>,
     dir: PathBuf,
     mut known: DirFingerprint,
+    is_default: bool,
 ) {
     let mut seen = known.clone();
     loop {
@@ -148,7 +164,7 @@ async fn watch_rules(
             warn!("failed to reload the rules in the workbench");
         }
         match local {
-            Ok(local) => activate(&app, local).await,
+            Ok(local) => offer(&app, local, is_default).await,
             Err(error) => {
                 warn!(error = error.message, place = error.location, "failed to read the rules");
             }
@@ -156,8 +172,13 @@ async fn watch_rules(
     }
 }
 
-/// Activates these rules for new battles.
+/// Makes these rules the default game's.
 pub(crate) async fn activate(app: &Arc<App>, local: LocalPack) {
+    offer(app, local, true).await;
+}
+
+/// Activates these rules for new battles of their game.
+async fn offer(app: &Arc<App>, local: LocalPack, is_default: bool) {
     let (engines, bundle) = (app.engines.clone(), local.bundle.clone());
     let game = GameId::of_pack(&bundle.id);
     let loaded = tokio::task::spawn_blocking(move || engines.load_rules(&bundle)).await;
@@ -165,8 +186,8 @@ pub(crate) async fn activate(app: &Arc<App>, local: LocalPack) {
     let Ok(Ok(pack)) = loaded else { return };
     app.engines.set_local([(pack.clone(), local)]);
     let is_active = |machine: &Machine| {
-        let default = machine.game(None);
-        default.is_ok_and(|it| it.pack == pack && (it.id == game || !machine.has_named_games()))
+        let active = machine.game((!is_default).then_some(game.as_str()));
+        active.is_ok_and(|it| it.pack == pack && (it.id == game || !machine.has_named_games()))
     };
     if app.cluster.read(|machine, _| is_active(machine)).value {
         return;
@@ -174,7 +195,12 @@ pub(crate) async fn activate(app: &Arc<App>, local: LocalPack) {
     if let Err(error) = packs::store(app, &pack).await {
         return warn!(%pack, %error, "failed to store the new rules");
     }
-    match packs::games::make_default(app, &game, &pack).await {
+    let changed = if is_default {
+        packs::games::make_default(app, &game, &pack).await
+    } else {
+        packs::games::change(app, vec![GameChange::Activate { game, pack: pack.clone() }]).await
+    };
+    match changed {
         Ok(()) => info!(%pack, "new battles use the new rules"),
         Err(error) => warn!(%pack, %error, "failed to activate the new rules"),
     }
