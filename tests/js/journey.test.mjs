@@ -36,7 +36,7 @@ test('a player who is erased before the start loses as one who leaves', { skip }
   assert.deepEqual([finding, battles], [undefined, 1])
 })
 
-test('tables start in every way, with two to eight seats in both replication modes', { skip }, async t => {
+test('tables start in every way, with two to eight seats in both replication modes and several games', { skip }, async t => {
   const [tables, happened] = [await startTables(), []]
   t.after(tables.stop)
   for (const seed of TABLE_SEEDS) {

@@ -76,8 +76,13 @@ export class Site {
   }
 
   /** Makes a pack of the nodes' directory the default game. @param {string} pack */
-  async activate(pack) {
-    const attempt = () => this.#node().cli('cluster', 'activate-pack', pack).then(() => undefined, error => error.message)
+  activate(pack) {
+    return this.command('cluster', 'activate-pack', pack)
+  }
+
+  /** Runs a command that is safe to repeat, until it succeeds. @param {...string} args */
+  async command(...args) {
+    const attempt = () => this.#node().cli(...args).then(() => undefined, error => error.message)
     const failure = await outlasting(attempt, DEADLINE_MS)
     if (failure) throw new Error(failure)
   }

@@ -1,4 +1,6 @@
 // The steps of a table journey. A step that makes no sense in the model does nothing, so the server must accept the others.
+//
+// A rule set is written as `GAME/RULESET`, or without the game for a request that names none.
 
 import { randomUUID } from 'node:crypto'
 import { existsSync, renameSync, writeFileSync } from 'node:fs'
@@ -7,7 +9,7 @@ import { createGuest } from '../../../../web/client/client.js'
 import { rest } from '../../rules/letters.mjs'
 import { eventually, until } from '../../wait.mjs'
 import { isOnline } from './club.mjs'
-import { RULE_SETS, TURN_DAYS } from './packs.mjs'
+import { GAMES, RULE_SETS, TURN_DAYS, writePack } from './packs.mjs'
 
 /** @import { Battle, Club, Lobby, Person } from './club.mjs' */
 /** @typedef {(club: Club, ...args: string[]) => Promise<unknown>} Action returns false if it did nothing */
@@ -35,6 +37,19 @@ const inBattle = act =>
 
 /** Resolves to the code of a request's error, if it fails. @param {Promise<unknown>} request */
 const refusal = request => request.then(() => undefined, error => error.code ?? error.message)
+
+/** Returns what a request says, and the terms that it must get. @param {Club} club @param {string} text a rule set */
+function resolve(club, text) {
+  const [ruleSetId, game] = text.split('/').reverse()
+  return { asked: { game, ruleSetId }, terms: { game: game ?? club.defaultGame, isNamed: Boolean(game), ruleSetId } }
+}
+
+/** Waits for a request, which a retired game must refuse. Resolves to its answer otherwise. @template T @param {Club} club @param {string} game @param {Promise<T>} request */
+async function unlessRetired(club, game, request) {
+  if (!club.retired.has(game)) return await request
+  club.expect('entitlement', 'retired', `a request for ${game}`, await refusal(request), 'GAME_UNKNOWN')
+  club.happened.push('start: refused by a retired game')
+}
 
 /** Opens a correspondence battle. Returns whether the person can act in the battle. @param {Battle} battle @param {Person} person */
 async function open({ club, id, isLive }, person) {
@@ -74,44 +89,48 @@ async function admit(club, lobby, person, join) {
   lobby.members.push(person)
 }
 
-/** Takes a ticket for a queue or a rematch. @param {Club} club @param {Person} person @param {Omit<Lobby, 'members'>} terms */
-async function wait(club, person, terms) {
-  const { origin, ruleSetId, previous } = terms
-  const lobby = club.lobbies.find(it => it.origin === origin && it.ruleSetId === ruleSetId && it.previous === previous)
+/** Takes a ticket for a queue or a rematch. @param {Club} club @param {Person} person @param {object} request @param {Omit<Lobby, 'members'>} terms */
+async function wait(club, person, request, terms) {
+  const { origin, game, ruleSetId, previous } = terms
+  const lobby = club.lobbies.find(it => it.origin === origin && it.game === game && it.ruleSetId === ruleSetId && it.previous === previous)
   if (lobby?.members.includes(person)) return false
-  const request = previous ? { rematchOf: previous.id } : { ruleSetId }
-  await (RULE_SETS[ruleSetId].isLive ? person.client.join(null, request) : person.client.correspondence.request(null, request))
+  const sent = RULE_SETS[ruleSetId].isLive ? person.client.join(null, request) : person.client.correspondence.request(null, request)
+  await unlessRetired(club, game, sent)
+  if (club.retired.has(game)) return
   if (lobby) lobby.members.push(person)
   else club.lobbies.push({ ...terms, members: [person] })
 }
 
 /** @type {Record<string, Action>} */
 const STARTS = {
-  request: free((club, person, ruleSetId) =>
-    wait(club, person, { origin: 'queue', ruleSetId, seats: RULE_SETS[ruleSetId].seats, isRated: ruleSetId !== 'bots', isListed: true }),
-  ),
+  request: free((club, person, ruleSet) => {
+    const { asked, terms } = resolve(club, ruleSet)
+    const { ruleSetId } = terms
+    return wait(club, person, asked, { ...terms, origin: 'queue', seats: RULE_SETS[ruleSetId].seats, isRated: ruleSetId !== 'bots', isListed: true })
+  }),
   again: free((club, person) => {
     const lastOf = player => club.battles.findLast(it => it.players.includes(player))
     const previous = lastOf(person)
     if (previous?.end?.reason !== 'said so' || previous.origin === 'room' || previous.gone.length > 0 || previous.end.on < club.today) return false
-    const { players, ruleSetId, stake, isListed } = previous
+    const { id, players, game, ruleSetId, stake, isListed } = previous
     if (previous.isDeclined || !players.every(it => isOnline(it) && lastOf(it) === previous)) return false
-    return wait(club, person, { origin: 'rematch', ruleSetId, seats: players.length, stake, previous, isListed: isListed && undefined })
+    return wait(club, person, { rematchOf: id }, { origin: 'rematch', game, ruleSetId, seats: players.length, stake, previous, isListed: isListed && undefined })
   }),
-  invite: online(async (club, person, size, stake) => {
-    const terms = { ruleSetId: 'days', seats: Number(size) }
-    const { invitation } = await person.client.correspondence.invite(null, { ...terms, options: { stake: Number(stake) } })
-    club.lobbies.push({ ...terms, origin: 'invitation', code: invitation, stake: Number(stake), members: [person], isListed: false })
+  invite: online(async (club, person, size, stake, ruleSet = 'days') => {
+    const [{ asked, terms }, seats] = [resolve(club, ruleSet), Number(size)]
+    const answer = await unlessRetired(club, terms.game, person.client.correspondence.invite(null, { ...asked, seats, options: { stake: Number(stake) } }))
+    if (answer) club.lobbies.push({ ...terms, seats, origin: 'invitation', code: answer.invitation, stake: Number(stake), members: [person], isListed: false })
   }),
   accept: online(async (club, person, host) => {
     const lobby = club.lobbies.findLast(it => it.origin === 'invitation' && it.members[0].name === host)
     if (!lobby || lobby.members.includes(person)) return false
     await admit(club, lobby, person, () => person.client.correspondence.accept(lobby.code))
   }),
-  host: free(async (club, person, ruleSetId, stake) => {
+  host: free(async (club, person, ruleSet, stake) => {
+    const { asked, terms } = resolve(club, ruleSet)
     await person.client.correspondence.close()
-    const { config } = await person.client.createRoom({ ruleSetId, autoStart: stake !== '2', options: { stake: Number(stake) } })
-    club.lobbies.push({ origin: 'room', ruleSetId, code: config.roomCode, stake: Number(stake), members: [person], isListed: false })
+    const room = await unlessRetired(club, terms.game, person.client.createRoom({ ...asked, autoStart: stake !== '2', options: { stake: Number(stake) } }))
+    if (room) club.lobbies.push({ ...terms, origin: 'room', code: room.config.roomCode, stake: Number(stake), members: [person], isListed: false })
   }),
   enter: free(async (club, person, member) => {
     const room = club.lobbyOf(await club.person(member))
@@ -122,7 +141,7 @@ const STARTS = {
   /** The members of a person's room get ready, and its host or the server starts the battle. With a stake of 9, the host chooses a seat. */
   begin: online(async (club, person, bots = '0') => {
     const room = club.lobbyOf(person)
-    if (!room?.code || club.running.includes(room.previous) || !room.members.every(isOnline)) return false
+    if (!room?.code || club.running.includes(room.previous) || !room.members.every(isOnline) || club.retired.has(room.game)) return false
     const seated = room.members.length + (room.bots ?? 0)
     const seats = room.bots ? seated : seated + Number(bots)
     if (seats < 2 || seats > 8 || seats !== (RULE_SETS[room.ruleSetId].seats ?? seats)) return false
@@ -142,18 +161,20 @@ const STARTS = {
     if (choosesSeat) club.expect('picture', 'chosen-seat', room.previous, room.previous.players.at(-1).id, client.playerId)
   }),
   /** The backend starts a `rated`, `unrated` or `unlisted` battle, and repeats its request. */
-  assign: async (club, ruleSetId, stake, kind, ...names) => {
+  assign: async (club, ruleSet, stake, kind, ...names) => {
     const members = []
     for (const name of names) members.push(await club.person(name))
-    const { isLive } = RULE_SETS[ruleSetId]
-    const terms = { ruleSetId, isRated: kind !== 'unrated', isListed: kind !== 'unlisted' }
-    const request = { ...terms, players: members.map(({ id }) => ({ id })), options: { stake: Number(stake) }, idempotencyKey: randomUUID() }
+    const { asked, terms } = resolve(club, ruleSet)
+    const { isLive } = RULE_SETS[terms.ruleSetId]
+    const flags = { isRated: kind !== 'unrated', isListed: kind !== 'unlisted' }
+    const request = { ...asked, ...flags, players: members.map(({ id }) => ({ id })), options: { stake: Number(stake) }, idempotencyKey: randomUUID() }
     const obstacles = members.flatMap(it => (it.isBanned ? ['PLAYER_BANNED'] : isLive && club.seatOf(it) ? ['PLAYER_BUSY'] : []))
+    if (club.retired.has(terms.game)) obstacles.push('GAME_UNKNOWN')
     const { code } = await club.backend('/battles', request)
     if (obstacles.includes(code)) return club.happened.push('start: refused')
     club.expect('entitlement', 'assign', "the backend's request", code, obstacles[0])
     if (isLive) for (const person of members.filter(isOnline)) club.withdraw(person)
-    const battle = await club.started({ ...terms, origin: 'backend', stake: Number(stake), members })
+    const battle = await club.started({ ...terms, ...flags, origin: 'backend', stake: Number(stake), members })
     const { data } = await club.backend('/battles', request)
     club.expect('protocol', 'repeated', 'a repeated request', [data?.roomId, data?.isNew], [battle.id, false])
   },
@@ -248,12 +269,56 @@ async function skip({ site, skipFile }, ms) {
   await eventually('a guest', () => createGuest(site.url()))
 }
 
+/** Runs a command that changes the games, after the model has changed. Waits until every node has it. @param {Club} club @param {...string} args */
+async function changeGames(club, ...args) {
+  const { site, retired } = club
+  await site.command(...args)
+  const outline = games => JSON.stringify(games.filter(it => !it.isRetired).map(({ id, pack, isDefault }) => [id, pack, isDefault]))
+  const { games } = await site.operate('/v1/overview')
+  const offered = games.filter(it => !it.isRetired).map(it => [it.id, it.isDefault])
+  club.expect('picture', 'games', 'the overview', offered, GAMES.filter(id => !retired.has(id)).map(id => [id, id === club.defaultGame]))
+  await site.everyNode('/v1/overview', it => outline(it.games) === outline(games))
+  club.lobbies = club.lobbies.filter(it => !retired.has(it.game) || (it.origin === 'room' && club.running.includes(it.previous)))
+}
+
+/** Notes what a change of a game meets. @param {Club} club @param {string} change @param {string} game */
+function noteChange(club, change, game) {
+  if (club.running.some(it => it.game === game)) club.happened.push(`${change}: during a battle`)
+  if (club.lobbies.some(it => it.game === game)) club.happened.push(`${change}: while players wait`)
+}
+
+/** @type {Record<string, Action>} */
+const GAME = {
+  /** Deploys all games in a replication mode. Only a journey's first step does so. */
+  replicate: (club, mode) => {
+    club.mode = mode
+    return changeGames(club, 'deploy', ...GAMES.map(game => writePack(game, mode, 1)), '--default', club.defaultGame)
+  },
+  /** Deploys the next version, which also ends a retirement. */
+  deploy: (club, game) => {
+    if (!club.retired.delete(game)) noteChange(club, 'new version', game)
+    club.versions[game] += 1
+    return changeGames(club, 'deploy', writePack(game, club.mode, club.versions[game]))
+  },
+  restore: async (club, game) => club.retired.has(game) && GAME.deploy(club, game),
+  default: async (club, game) => {
+    if (game === club.defaultGame || club.retired.has(game)) return false
+    noteChange(club, 'new default', club.defaultGame)
+    club.defaultGame = game
+    await changeGames(club, 'games', 'default', game)
+  },
+  /** Not while a queued player is away, whose client may queue again when the game is back. */
+  retire: async (club, game) => {
+    const hasAbsentTicket = club.lobbies.some(it => it.game === game && !it.code && RULE_SETS[it.ruleSetId].isLive && !it.members.every(isOnline))
+    if (game === club.defaultGame || club.retired.has(game) || hasAbsentTicket) return false
+    noteChange(club, 'retirement', game)
+    club.retired.add(game)
+    await changeGames(club, 'games', 'retire', game)
+  },
+}
+
 /** @type {Record<string, Action>} */
 const OPERATOR = {
-  replicate: async (club, pack) => {
-    await club.site.activate(pack)
-    club.mode = pack
-  },
   ban: anyone(async (club, person) => {
     await club.site.operate('/v1/bans/put', { player: person.id })
     person.isBanned = true
@@ -286,4 +351,4 @@ const OPERATOR = {
   restart: async ({ site }) => site.down !== undefined && site.restartNode(),
 }
 
-export const ACTIONS = { ...STARTS, ...BATTLE, ...CONNECTION, ...OPERATOR }
+export const ACTIONS = { ...STARTS, ...BATTLE, ...CONNECTION, ...GAME, ...OPERATOR }

@@ -3,7 +3,7 @@
 import { isBot } from '../../../../web/client/util.js'
 import { rest } from '../../rules/letters.mjs'
 import { isOnline } from './club.mjs'
-import { HIDDEN_MODE } from './packs.mjs'
+import { GAMES, HIDDEN_MODE } from './packs.mjs'
 
 /** @import { Battle, Club, Person } from './club.mjs' */
 
@@ -19,15 +19,18 @@ export async function checkAgreement(club) {
   for (const person of online) checkClient(club, person)
 
   const { battles } = (await club.backend('/battles')).data
-  const turns = battles.map(({ roomId, players }) => [roomId, players.filter(it => it.isOnTurn).map(it => it.name)])
-  const names = ({ id, movers, awaited }) => [id, [...movers, ...awaited].map(it => it.name)]
+  const turns = battles.map(({ roomId, game, players }) => [roomId, game, players.filter(it => it.isOnTurn).map(it => it.name)])
+  const names = ({ id, game, movers, awaited }) => [id, game, [...movers, ...awaited].map(it => it.name)]
   club.expect('picture', 'running', "the backend's list", turns.sort(), club.running.map(names).sort())
   const { tickets } = await club.site.operate('/v1/queue')
   const queued = online.filter(({ id }) => tickets.some(it => it.playerId === id)).map(it => it.name)
   club.expect('picture', 'tickets', 'the queue', queued, online.filter(it => it.client.status.queue).map(it => it.name))
-  const listed = JSON.stringify(await club.site.get('/live-battles?scripted=true')) ?? ''
+  for (const person of online.filter(it => queued.includes(it.name))) {
+    club.expect('picture', 'ticket-game', person.name, tickets.find(it => it.playerId === person.id).game, club.lobbyOf(person).game)
+  }
+  const lists = await Promise.all(GAMES.map(async game => JSON.stringify(await club.site.get(`/live-battles?scripted=true&game=${game}`)) ?? ''))
   for (const battle of club.running.filter(it => it.isListed === false || (it.isListed && it.isLive && it.moves > 0))) {
-    club.expect('entitlement', 'listed', battle, listed.includes(battle.id), battle.isListed)
+    club.expect('entitlement', 'listed', battle, GAMES.filter((_, at) => lists[at].includes(battle.id)), battle.isListed ? [battle.game] : [])
   }
   for (const battle of club.battles.filter(it => it.end && !it.isConfirmed)) await checkReaders(club, battle)
 }
@@ -49,10 +52,11 @@ function checkClient(club, person) {
   expect('battle', shown?.id, battle?.id)
   if (battle) checkBattle(club, person, battle)
 
+  expect('retired', correspondence.tickets.filter(it => club.retired.has(it.game)), [])
   for (const own of club.battles.filter(it => !it.isLive && it.players.includes(person))) {
     if (own.end && (own.players.some(it => it.isErased) || club.today - own.end.on >= LISTED_DAYS)) continue
     const row = correspondence.battles.find(it => it.roomId === own.id)
-    expect('correspondence', [row?.isYourTurn, Boolean(row?.result)], [own.movers.includes(person), Boolean(own.end)])
+    expect('correspondence', [row?.game, row?.isYourTurn, Boolean(row?.result)], [own.game, own.movers.includes(person), Boolean(own.end)])
     if (own.end) checkResult(own, 'list', { ...row.result, winner: row.result.winnerId })
   }
 }
@@ -73,7 +77,7 @@ function checkBattle(club, person, battle) {
   if (battle.awaited.length > 0 || end?.reason === 'aborted') return
 
   const secret = isPlayer ? `secret of ${person.id}` : null
-  expect('view', [view?.words, view?.waves, view?.stake, view?.mode, view?.secret], [words, waves, stake, club.mode, secret])
+  expect('view', [view?.words, view?.waves, view?.stake, view?.pack, view?.secret], [words, waves, stake, battle.pack, secret])
   expect('random', view.random, (battle.randoms[moves] ??= view.random))
   const first = messages.length < MESSAGES_SHOWN ? 0 : messages[0].sequenceId
   expect('sequence', [lostMessages, messages.map(it => it.sequenceId - first)], [0, [...messages.keys()]])
@@ -104,23 +108,32 @@ function checkResult(battle, reader, { winner, reason, places, seats } = {}) {
 /** @param {Club} club @param {Battle} battle one that has ended */
 async function checkReaders(club, battle) {
   const [started, ended] = ['battle.started', 'battle.ended'].map(type => club.hooks.all(type, battle.id))
-  club.expect('results', 'webhooks', battle, [started.length, ended.length], [1, 1])
+  club.expect('results', 'webhooks', battle, [started, ended].map(all => all.map(it => it.game)), [[battle.game], [battle.game]])
   checkResult(battle, 'webhook', ended[0])
   const { data } = await club.backend(`/battles/${battle.id}`)
   checkResult(battle, 'backend', data?.result ?? undefined)
   const report = await rest({ url: club.site.url() }, `/battles/${data.reportId}`)
-  if (battle.end.places.length > 0) checkResult(battle, 'report', { ...report.result, winner: report.winner_id, places: report.players })
+  club.expect('results', 'backend-game', battle, data.game, battle.game)
+  if (battle.end.places.length > 0) {
+    checkResult(battle, 'report', { ...report.result, winner: report.winner_id, places: report.players })
+    club.expect('results', 'report-game', battle, report.game, battle.game)
+  }
   if (battle.isListed === false) {
     const reports = await club.site.get('/battles?limit=5')
     club.expect('entitlement', 'private-report-listed', battle, Boolean(reports?.some(({ id }) => id === data.reportId)), false)
   }
   for (const person of battle.players.filter(it => !isBot(it.id))) {
     if (person.isErased) club.expect('entitlement', 'erased-id', battle, JSON.stringify([data, report]).includes(person.id), false)
-    const rated = club.battles.filter(it => it.isRated && it.end?.places.length && it.players.includes(person) && !person.isErased)
-    const wins = rated.filter(it => it.end.places[it.players.indexOf(person)] === 1)
-    const rows = (await club.site.get(`/elo/player/${person.id}`)) ?? []
-    const sums = ['wins', 'games_played'].map(key => rows.reduce((sum, row) => sum + row[key], 0))
-    club.expect('ratings', 'tally', `${person.name}'s wins and games`, sums, [wins.length, rated.length])
+    await Promise.all(GAMES.map(game => checkRatings(club, person, game)))
   }
   battle.isConfirmed = true
+}
+
+/** @param {Club} club @param {Person} person @param {string} game */
+async function checkRatings(club, person, game) {
+  const rated = club.battles.filter(it => it.game === game && it.isRated && it.end?.places.length && it.players.includes(person) && !person.isErased)
+  const wins = rated.filter(it => it.end.places[it.players.indexOf(person)] === 1)
+  const rows = (await club.site.get(`/elo/player/${person.id}?game=${game}`)) ?? []
+  const sums = ['wins', 'games_played'].map(key => rows.reduce((sum, row) => sum + row[key], 0))
+  club.expect('ratings', 'tally', `${person.name}'s wins and battles in ${game}`, sums, [wins.length, rated.length])
 }

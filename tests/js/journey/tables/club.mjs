@@ -6,7 +6,7 @@ import { backend } from '../../backend.mjs'
 import { Client } from '../../npm-client.mjs'
 import { eventually, until } from '../../wait.mjs'
 import { Finding } from '../finding.mjs'
-import { RULE_SETS } from './packs.mjs'
+import { GAMES, packName, RULE_SETS } from './packs.mjs'
 import { prompted, rules } from './rules.mjs'
 
 /**
@@ -23,6 +23,8 @@ import { prompted, rules } from './rules.mjs'
 /**
  * @typedef {object} Lobby those who wait for one battle: in a queue, a private room, an invitation or for a rematch
  * @property {'queue' | 'room' | 'invitation' | 'rematch' | 'backend'} origin
+ * @property {string} game
+ * @property {boolean} [isNamed] whether its first member has named the game
  * @property {string} ruleSetId
  * @property {Person[]} members
  * @property {number} [seats] how many members start the battle
@@ -54,8 +56,9 @@ export class Battle {
   mayBeForgotten = false
 
   /** @param {Club} club @param {string} id @param {Person[]} players @param {Lobby} lobby */
-  constructor(club, id, players, { origin, ruleSetId, stake = 1, isRated, isListed }) {
-    Object.assign(this, { club, id, players, origin, ruleSetId, stake, isRated, isListed, movedOn: club.today }, RULE_SETS[ruleSetId])
+  constructor(club, id, players, { origin, game, ruleSetId, stake = 1, isRated, isListed }) {
+    Object.assign(this, { club, id, players, origin, game, ruleSetId, stake, isRated, isListed, movedOn: club.today }, RULE_SETS[ruleSetId])
+    this.pack = packName(game, club.mode, club.versions[game])
     this.words = players.map(() => [])
     /** A live battle starts once these players have connected. */
     this.awaited = players.filter(it => this.isLive && !isBot(it.id) && !isOnline(it))
@@ -125,6 +128,11 @@ export class Club {
   leak
   today = 0
   mode = ''
+  defaultGame = GAMES[0]
+  /** The current version of each game. */
+  versions = Object.fromEntries(GAMES.map(game => [game, 1]))
+  /** @type {Set<string>} */
+  retired = new Set()
 
   /** @param {{site: import('../site.mjs').Site, hooks: any, skipFile: string, patienceMs: number, trace: import('../world.mjs').World['trace']}} parts */
   constructor(parts) {
@@ -193,13 +201,13 @@ export class Club {
 
   /** Waits for the battle that a lobby must have started, and records it. @param {Lobby} lobby */
   async started(lobby, bots = 0) {
-    const { origin, members, previous, ruleSetId } = lobby
+    const { origin, members, previous, game, ruleSetId } = lobby
     const find = async () => (await this.backend('/battles')).data.battles.find(({ roomId }) => !this.battles.some(({ id }) => id === roomId))
     const row = await until(`the ${origin} battle to start`, find, this.patienceMs)
     const players = row.players.map(({ id }) => this.people.find(it => it.id === id) ?? { id, name: isBot(id) ? 'bot' : id })
     const battle = new Battle(this, row.roomId, players, lobby)
     const names = list => (['backend', 'invitation'].includes(origin) ? list.map(it => it.name) : list.map(it => it.name).sort())
-    this.expect('picture', 'players', battle, [row.ruleSetId, names(players)], [ruleSetId, names([...members, ...Array(bots).fill({ name: 'bot' })])])
+    this.expect('picture', 'players', battle, [row.game, row.ruleSetId, names(players)], [game, ruleSetId, names([...members, ...Array(bots).fill({ name: 'bot' })])])
     if (battle.sides && previous?.players.every(it => players.includes(it))) {
       const partners = ({ sides, players }) => sides.map(side => names(side.map(seat => players[seat]))).sort()
       this.expect('picture', 'partners-split', battle, partners(battle), partners(previous))
@@ -208,6 +216,7 @@ export class Club {
     this.battles.push(battle)
     const way = `${origin}${bots > 0 ? ' with bots' : origin === 'room' && previous ? ' again' : ''}`
     this.happened.push(`start: ${battle.isLive ? 'live' : 'correspondence'} ${way}`, `replicate ${this.mode}: ${players.length} seats`)
+    if (lobby.isNamed && game !== this.defaultGame) this.happened.push(`named game: ${origin}`)
     if (battle.sides) this.happened.push('start: with sides')
     if (battle.awaited.length > 0) this.happened.push('start: with an absent player')
     return battle

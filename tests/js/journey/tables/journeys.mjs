@@ -1,4 +1,4 @@
-// Table journeys: players on the npm client start scripted battles of two to eight seats in every way.
+// Table journeys: players on the npm client start scripted battles of two to eight seats in every way, in several games.
 
 import { join } from 'node:path'
 

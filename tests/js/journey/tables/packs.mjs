@@ -1,12 +1,14 @@
-// The packs of the table journeys: the same rules and rule sets in each replication mode.
+// The packs of the table journeys: the same rules and rule sets in each game and replication mode.
 
-import { readFile } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 import { writeFiles } from '../../server.mjs'
 
+/** The first one's stored ids differ from the other's, and it is the default at first. */
+export const GAMES = ['acorns', 'beetles']
 export const MODES = ['choices', 'state']
-/** The pack of this mode also hides whose turn it is. */
+/** The packs of this mode also hide whose turn it is. */
 export const HIDDEN_MODE = 'state'
 export const SEATS = [2, 3, 4, 5, 6, 7, 8]
 export const TURN_DAYS = 3
@@ -22,25 +24,34 @@ export const RULE_SETS = {
   days3: { isLive: false, seats: 3 },
 }
 
-/** No deadline of a live battle passes during a journey, and bots join only their own queue. @param {string} dir becomes `PACKS_DIR` */
-export async function writePacks(dir) {
-  const source = await readFile(new URL('rules.mjs', import.meta.url), 'utf8')
-  for (const mode of MODES) {
-    const files = {
-      'pack.json': JSON.stringify({ id: mode, rules: 'rules.js', seats: { min: 2, max: 8 } }),
-      'rules.js': `${source.replaceAll(/^export /gm, '')}export default { ...rules, replicate: '${mode}', turns: '${mode === HIDDEN_MODE ? 'hidden' : 'public'}' }`,
-    }
-    for (const [id, { isLive, ...seating }] of Object.entries(RULE_SETS)) {
-      const keys = { id, ...seating, correspondence: !isLive, fill_after: id === 'bots' ? 1 : 600 }
-      // Bots would fill a queue of a fixed size without waiting for `fill_after`.
-      if (/^live\d/.test(id)) keys.seats = [2, keys.seats]
-      files[`rulesets/${id}.toml`] = [
-        ...Object.entries(keys).map(([key, value]) => `${key} = ${JSON.stringify(value)}`),
-        isLive ? 'clocks = { turn = "30m", ready = 3600, grace = "clock" }' : `clocks = { turn = "${TURN_DAYS} days", timeout = "lose" }`,
-        `settings = { isLive = ${isLive}, mode = "${mode}" }`,
-        'options.stake = { type = "integer", minimum = 1, maximum = 9, default = 1 }',
-      ].join('\n')
-    }
-    writeFiles(files, join(dir, mode))
+const SOURCE = readFileSync(new URL('rules.mjs', import.meta.url), 'utf8').replaceAll(/^export /gm, '')
+
+/**
+ * Writes a version of a game, and returns its directory. No deadline of a live battle passes during a journey, and bots
+ * join only their own queue.
+ * @param {string} game @param {string} mode @param {number} version @param {string} [dir]
+ */
+export function writePack(game, mode, version, dir) {
+  const files = {
+    'pack.json': JSON.stringify({ id: game, rules: 'rules.js', seats: { min: 2, max: 8 } }),
+    'rules.js': `${SOURCE}export default { ...rules, replicate: '${mode}', turns: '${mode === HIDDEN_MODE ? 'hidden' : 'public'}' }`,
   }
+  for (const [id, { isLive, ...seating }] of Object.entries(RULE_SETS)) {
+    const keys = { id, ...seating, correspondence: !isLive, fill_after: id === 'bots' ? 1 : 600 }
+    // Bots would fill a queue of a fixed size without waiting for `fill_after`.
+    if (/^live\d/.test(id)) keys.seats = [2, keys.seats]
+    files[`rulesets/${id}.toml`] = [
+      ...Object.entries(keys).map(([key, value]) => `${key} = ${JSON.stringify(value)}`),
+      isLive ? 'clocks = { turn = "30m", ready = 3600, grace = "clock" }' : `clocks = { turn = "${TURN_DAYS} days", timeout = "lose" }`,
+      `settings = { isLive = ${isLive}, pack = "${packName(game, mode, version)}" }`,
+      'options.stake = { type = "integer", minimum = 1, maximum = 9, default = 1 }',
+    ].join('\n')
+  }
+  return writeFiles(files, dir)
 }
+
+/** What the views of a pack's battles show. @param {string} game @param {string} mode @param {number} version */
+export const packName = (game, mode, version) => `${game} ${mode} ${version}`
+
+/** The other games come with a journey's first step. @param {string} dir becomes `PACKS_DIR` */
+export const writePacks = async dir => void writePack(GAMES[0], MODES[0], 1, join(dir, GAMES[0]))

@@ -40,7 +40,7 @@ export const rules = {
     const place = (_, seat) => (sides ? (isPartner(seat) ? 1 : 2) : 1 + ((seat + words.length - winner) % words.length))
     return winner >= 0 && { places: words.map(place), reason: 'said so' }
   },
-  view: ({ words, waves, stake, mode, random, secrets }, viewer) => ({ words, waves, stake, mode, random, secret: secrets[viewer] ?? null }),
+  view: ({ words, waves, stake, pack, random, secrets }, viewer) => ({ words, waves, stake, pack, random, secret: secrets[viewer] ?? null }),
   save: state => state,
   load: saved => saved,
 }
