@@ -28,10 +28,9 @@ export declare function missedResult(state: State, snapshot?: Snapshot): End;
 /** Names the current battle, if its ID is not known yet. @param {State} state @param {string | undefined} id */
 export declare function identify(state: State, id: string | undefined): State;
 export declare const battleTransitions: {
-    /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string, game?: string }} battle @returns {State} */
-    seated(state: State, { id, game }: {
+    /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string }} battle @returns {State} */
+    seated(state: State, { id }: {
         id?: string;
-        game?: string;
     }): State;
     /** A sync has found the player's battle running. @param {State} state @param {Snapshot} snapshot @returns {State} */
     resumed(state: State, { view, sequence }: Snapshot): State;
@@ -54,9 +53,10 @@ export declare const battleTransitions: {
 };
 /** The transitions for the server's events about a battle. */
 export declare const battleEvents: {
-    /** @param {State} state @param {{ roomId: string, players: Player[], isCorrespondence?: boolean, keepsSeats?: boolean }} details */
-    battleDetails(state: State, { roomId, players, isCorrespondence, keepsSeats }: {
+    /** @param {State} state @param {{ roomId: string, game?: string, players: Player[], isCorrespondence?: boolean, keepsSeats?: boolean }} details */
+    battleDetails(state: State, { roomId, game, players, isCorrespondence, keepsSeats }: {
         roomId: string;
+        game?: string;
         players: Player[];
         isCorrespondence?: boolean;
         keepsSeats?: boolean;

@@ -163,9 +163,9 @@ function noteStanding(state, { playerId, hasLeft, isOut = false }) {
 }
 
 export const battleTransitions = {
-  /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string, game?: string }} battle @returns {State} */
-  seated(state, { id, game }) {
-    const fresh = update(state, 'battle', { match: { id, game }, isStreamed: false, ownClock: undefined, isSurrendering: false })
+  /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string }} battle @returns {State} */
+  seated(state, { id }) {
+    const fresh = update(state, 'battle', { isStreamed: false, ownClock: undefined, isSurrendering: false })
     const unprompted = nextDecision(fresh, { offer: undefined, settled: undefined, history: NONE })
     // A battle that the game's backend has started takes the player out of their private room.
     const { current: room, isFetched } = state.room
@@ -222,12 +222,12 @@ export const battleTransitions = {
 
 /** The transitions for the server's events about a battle. */
 export const battleEvents = {
-  /** @param {State} state @param {{ roomId: string, players: Player[], isCorrespondence?: boolean, keepsSeats?: boolean }} details */
-  battleDetails(state, { roomId, players, isCorrespondence = false, keepsSeats = false }) {
+  /** @param {State} state @param {{ roomId: string, game?: string, players: Player[], isCorrespondence?: boolean, keepsSeats?: boolean }} details */
+  battleDetails(state, { roomId, game, players, isCorrespondence = false, keepsSeats = false }) {
     const { battle, seat, playerId } = state
     const forgotten = battle.phase === 'ended' && { phase: /** @type {const} */ ('none'), current: undefined, result: undefined }
     const cleared = roomId !== battle.detailsOf && { ...NOTHING_SHOWN, missed: undefined, clocks: NONE, ...forgotten }
-    const detailed = update(state, 'battle', { ...cleared, detailsOf: roomId, players, isCorrespondence, keepsSeats })
+    const detailed = update(state, 'battle', { ...cleared, detailsOf: roomId, game, players, isCorrespondence, keepsSeats })
     const next = roomId === seat.awaited ? update(detailed, 'seat', { awaited: undefined }) : detailed
     if (roomId === seat.opening) return update(next, 'seat', { opening: undefined })
     const isOwn = players.some(({ id }) => id === playerId) && !battle.toWatch

@@ -34,7 +34,7 @@ export function statusOf({
     room: room.current,
     wasKicked: room.why === 'kicked',
     battle: current,
-    game: current?.id && gameOf({ battle, room, correspondence, rematchOffers }, current.id),
+    game: current?.id && gameOf({ battle, correspondence, rematchOffers }, current.id),
     isCorrespondence: Boolean(current) && battle.isCorrespondence,
     keepsSeats: Boolean(current) && battle.keepsSeats,
     seat: place === -1 ? undefined : place,

@@ -2,6 +2,8 @@
 
 /** The battle that a client plays or watches. */
 export type BattleDetails = {
+  /** Its game. */
+  game?: string
   /** Whether players may leave and come back at any time. */
   isCorrespondence: boolean
   /** Present if a disconnected player keeps their seat for as long as their clocks allow. */

@@ -30,9 +30,8 @@ declare const transitions: {
             isLate: boolean;
         };
     }): State;
-    seated(state: State, { id, game }: {
+    seated(state: State, { id }: {
         id?: string;
-        game?: string;
     }): State;
     resumed(state: State, { view, sequence }: import("./battles.js").Snapshot): State;
     lastView(state: State, snapshot: import("./battles.js").Snapshot): State;

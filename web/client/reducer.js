@@ -209,7 +209,7 @@ export function stepsOf(state, name, argument) {
   const pendingEnd = phase === 'ending' && result ? [{ type: 'ended', result }] : []
   switch (name) {
     case 'matchSuccess':
-      return [...pendingEnd, { type: 'seated', id: argument.data?.roomId, game: argument.data?.game }]
+      return [...pendingEnd, { type: 'seated', id: argument.data?.roomId }]
     case 'privateRoomEvent': {
       if (argument.type !== 'roomUpdate') break
       const { battleRoomId, players } = /** @type {PrivateRoom} */ (argument.data)

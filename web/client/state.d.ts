@@ -141,9 +141,10 @@ export type BattleState = {
      */
     sequence: number;
     /**
-     * The battle to which the players and the clocks belong.
+     * The battle to which the game, the players and the clocks belong.
      */
     detailsOf?: string;
+    game?: string;
     players: Player[];
     isCorrespondence: boolean;
     keepsSeats: boolean;
@@ -152,13 +153,6 @@ export type BattleState = {
     ownClock?: {
         snapshot: ClockSnapshot;
         at: number;
-    };
-    /**
-     * The last battle in which the player has been seated.
-     */
-    match?: {
-        id?: string;
-        game?: string;
     };
     /**
      * The battle in which the server has last said that the player has a seat.
@@ -287,14 +281,14 @@ export type CorrespondenceSeat = {
  * @property {number} lostMessages
  * @property {MissedMessages} [missed] Present until the view that reflects them has arrived.
  * @property {number} sequence The ID of the last message in `view`: -1 before the first, and NaN if it is unknown.
- * @property {string} [detailsOf] The battle to which the players and the clocks belong.
+ * @property {string} [detailsOf] The battle to which the game, the players and the clocks belong.
+ * @property {string} [game]
  * @property {Player[]} players
  * @property {boolean} isCorrespondence
  * @property {boolean} keepsSeats
  * @property {Clock[]} clocks
  * @property {number} clocksAt
  * @property {{ snapshot: ClockSnapshot, at: number }} [ownClock]
- * @property {{ id?: string, game?: string }} [match] The last battle in which the player has been seated.
  * @property {string} [seatedIn] The battle in which the server has last said that the player has a seat.
  * @property {string} [toWatch] The battle that `watch` is asking for.
  * @property {string} [announced] The battle that the server has last announced to a spectator.
@@ -340,8 +334,8 @@ export declare const update: <Part extends 'room' | 'battle' | 'prompt' | 'seat'
 export declare const resync: (state: State, attempt?: Sync['attempt']) => State;
 /** Returns the battle that is played or watched, unless it has ended. @param {State} state */
 export declare const activeBattle: ({ battle }: State) => Battle | undefined;
-/** Returns a battle's game, if the server has named it. @param {Pick<State, 'battle' | 'room' | 'correspondence' | 'rematchOffers'>} state @param {string} id */
-export declare function gameOf({ battle: { match }, room: { current: room }, correspondence, rematchOffers }: Pick<State, 'battle' | 'room' | 'correspondence' | 'rematchOffers'>, id: string): string | undefined;
+/** Returns a battle's game, if the server has named it. @param {Pick<State, 'battle' | 'correspondence' | 'rematchOffers'>} state @param {string} id */
+export declare function gameOf({ battle, correspondence, rematchOffers }: Pick<State, 'battle' | 'correspondence' | 'rematchOffers'>, id: string): string | undefined;
 /** Whether the player is in a running battle. @param {State} state */
 export declare const isFighting: ({ battle }: State) => boolean;
 /** Whether the player has a seat in a battle, which may not have started. @param {State} state */

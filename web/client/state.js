@@ -67,14 +67,14 @@ import { NONE } from './status.js'
  * @property {number} lostMessages
  * @property {MissedMessages} [missed] Present until the view that reflects them has arrived.
  * @property {number} sequence The ID of the last message in `view`: -1 before the first, and NaN if it is unknown.
- * @property {string} [detailsOf] The battle to which the players and the clocks belong.
+ * @property {string} [detailsOf] The battle to which the game, the players and the clocks belong.
+ * @property {string} [game]
  * @property {Player[]} players
  * @property {boolean} isCorrespondence
  * @property {boolean} keepsSeats
  * @property {Clock[]} clocks
  * @property {number} clocksAt
  * @property {{ snapshot: ClockSnapshot, at: number }} [ownClock]
- * @property {{ id?: string, game?: string }} [match] The last battle in which the player has been seated.
  * @property {string} [seatedIn] The battle in which the server has last said that the player has a seat.
  * @property {string} [toWatch] The battle that `watch` is asking for.
  * @property {string} [announced] The battle that the server has last announced to a spectator.
@@ -154,10 +154,9 @@ export const resync = (state, attempt = {}) => ({ ...state, sync: { attempt, buf
 /** Returns the battle that is played or watched, unless it has ended. @param {State} state */
 export const activeBattle = ({ battle }) => (battle.phase === 'ended' ? undefined : battle.current)
 
-/** Returns a battle's game, if the server has named it. @param {Pick<State, 'battle' | 'room' | 'correspondence' | 'rematchOffers'>} state @param {string} id */
-export function gameOf({ battle: { match }, room: { current: room }, correspondence, rematchOffers }, id) {
-  if (room && [room.battleRoomId, room.lastBattleResult?.battleRoomId].includes(id)) return room.config.game
-  if (match?.game && match.id === id) return match.game
+/** Returns a battle's game, if the server has named it. @param {Pick<State, 'battle' | 'correspondence' | 'rematchOffers'>} state @param {string} id */
+export function gameOf({ battle, correspondence, rematchOffers }, id) {
+  if (battle.detailsOf === id) return battle.game
   return [...rematchOffers, ...(correspondence?.battles ?? [])].find(({ roomId }) => roomId === id)?.game
 }
 

@@ -11,12 +11,24 @@ use serverv2_battle::host::BattleSubscriber;
 use serverv2_machine::{
     Ban, BattleSetup, GameId, Outcome, PlayerId, PrivateRoomChanged, RoomId, Seats, TicketView,
 };
+use serverv2_raft::Cluster;
 
 pub(crate) use self::client::Spectating;
 pub use self::client::{Client, ClientState, HeldToken, Resume};
 pub use self::disconnect::DisconnectReason;
 use crate::Error;
 use crate::rematches::RematchOffers;
+
+/// Returns the game for [`Notice::Entered`], unless neither the battle's room nor its result is left.
+pub(crate) fn game_of_battle(cluster: &Cluster, room: RoomId) -> Option<GameId> {
+    let found = cluster.read(|machine, records| {
+        if machine.room(room).is_some() {
+            return Some(machine.room_game(room));
+        }
+        Some(machine.game_id(machine.result_of(records, room)?.rule_set.as_ref()))
+    });
+    found.value
+}
 
 /// A connection held by this node. No method may block, or read the state machine.
 pub trait Socket: BattleSubscriber + Any {
@@ -55,8 +67,8 @@ pub enum Notice<'a> {
     Erased,
     /// The session was matched in this room, of this game. The player in the next seat has this id and name.
     Matched(RoomId, &'a GameId, PlayerId, &'a str),
-    /// The client plays or watches this battle from now on.
-    Entered(RoomId, &'a BattleSetup),
+    /// The client plays or watches this battle, of this game, from now on.
+    Entered(RoomId, Option<&'a GameId>, &'a BattleSetup),
     /// An opponent has disconnected, with the remaining grace period in milliseconds, or has reconnected.
     Presence(PlayerId, Option<u64>),
     /// The player cannot play as they have asked to, for this reason.

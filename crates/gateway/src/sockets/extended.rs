@@ -4,7 +4,7 @@ use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::replica::MissedMessage;
 use serverv2_battle::schema::NanoIdText;
-use serverv2_machine::{Ban, BattleSetup, RoomId, Seats};
+use serverv2_machine::{Ban, BattleSetup, GameId, RoomId, Seats};
 use utoipa::ToSchema;
 
 use super::wire::Opponent;
@@ -86,6 +86,10 @@ impl SessionClosing {
 pub(crate) struct BattleDetails<'a> {
     #[schema(value_type = NanoIdText)]
     room_id: RoomId,
+    /// Its game.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    game: Option<&'a str>,
     /// In the order of their seats.
     #[schema(value_type = Vec<Opponent>, min_items = 1, max_items = 8)]
     players: Seats<Opponent<'a>>,
@@ -98,10 +102,11 @@ pub(crate) struct BattleDetails<'a> {
 }
 
 impl<'a> BattleDetails<'a> {
-    pub(crate) fn new(room_id: RoomId, setup: &'a BattleSetup) -> Self {
+    pub(crate) fn new(room_id: RoomId, game: Option<&'a GameId>, setup: &'a BattleSetup) -> Self {
         let players = setup.players.each_ref().map(|it| Opponent { id: it.player, name: &it.name });
         Self {
             room_id,
+            game: game.map(GameId::as_str),
             players,
             is_correspondence: setup.clocks.is_correspondence(),
             keeps_seats: setup.keeps_seats(),

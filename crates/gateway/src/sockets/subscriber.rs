@@ -67,8 +67,8 @@ impl Socket for LocalSocket {
                 let data = Some(MatchSuccess { room_id, game, opponent: Opponent { id, name } });
                 self.push(Push::MatchSuccess, &Envelope::Success { data });
             }
-            Notice::Entered(room, setup) => {
-                self.push_extended(Push::BattleDetails, &BattleDetails::new(room, setup));
+            Notice::Entered(room, game, setup) => {
+                self.push_extended(Push::BattleDetails, &BattleDetails::new(room, game, setup));
             }
             Notice::Presence(disconnected_player_id, Some(grace_time_remaining)) => self.push(
                 Push::OpponentDisconnected,

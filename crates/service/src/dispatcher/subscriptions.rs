@@ -10,7 +10,7 @@ use serverv2_battle::host::{CommittedEnd, SeatSocket};
 use serverv2_machine::{BattleSetup, Digest, Input, Machine, RoomId, Seat, SessionKey, SetupSeat};
 
 use super::{Dispatcher, SeatSockets, single_seat};
-use crate::sockets::{Notice, Resume, Socket, Spectating};
+use crate::sockets::{Notice, Resume, Socket, Spectating, game_of_battle};
 use crate::spectators::Subscribe;
 
 /// What a socket has received of its session's battle so far.
@@ -124,7 +124,8 @@ impl Dispatcher {
         if returned && !is_new && ended.is_none() {
             return;
         }
-        local.notify(Notice::Entered(room, &info.setup));
+        let game = game_of_battle(&self.cluster, room);
+        local.notify(Notice::Entered(room, game.as_ref(), &info.setup));
         // A socket that returns may have missed `matchSuccess`, if its node died before sending it.
         let needs_match_success = info.is_unconfirmed
             && match attachment {
@@ -157,13 +158,14 @@ impl Dispatcher {
 
     /// Seats the local sockets of a new room's players, who stop watching other battles, and returns them.
     pub(super) fn take_seats(&self, room: RoomId, setup: &BattleSetup) -> SeatSockets {
+        let game = game_of_battle(&self.cluster, room);
         let take_seat = |(seat, player): (Seat, &SetupSeat)| {
             let session = SessionKey { player: player.player, session: player.session.clone() };
             self.stop_watching(&session);
             let local = self.sessions.current(&session).filter(|it| can_show(it, setup))?;
             self.sessions.seated(&local, room, seat);
             local.record_match();
-            local.notify(Notice::Entered(room, setup));
+            local.notify(Notice::Entered(room, game.as_ref(), setup));
             Some(SeatSocket { subscriber: local, returned: false })
         };
         setup.players.entries().map(take_seat).collect()

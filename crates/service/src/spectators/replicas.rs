@@ -19,12 +19,12 @@ use serverv2_base::system::random::wall_ms;
 use serverv2_battle::engine::Viewer;
 use serverv2_battle::engine::view::View;
 use serverv2_battle::host::{BattleHost, Closing, EndedBattle, SpectatorFeed};
-use serverv2_machine::{LogTime, RoomId, WallTime};
+use serverv2_machine::{GameId, LogTime, RoomId, WallTime};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tracing::{debug, error};
 
-use crate::sockets::{Notice, Socket};
+use crate::sockets::{Notice, Socket, game_of_battle};
 
 /// Maximum number of spectated battles per node.
 pub const SPECTATOR_REPLICAS_MAX: usize = 200;
@@ -208,7 +208,8 @@ impl SpectatorWorker {
         ended: Option<&EndedBattle>,
     ) -> Option<&mut SpectatorReplica> {
         if !self.replicas.contains_key(&room) && self.replicas.len() < SPECTATOR_REPLICAS_MAX {
-            let open = || SpectatorReplica::open(&self.host, room, view, ended);
+            let game = game_of_battle(&self.cluster, room);
+            let open = || SpectatorReplica::open(&self.host, room, game, view, ended);
             self.replicas.insert(room, catch_panic(open)??);
         }
         let replica = self.replicas.get_mut(&room)?;
@@ -223,6 +224,7 @@ fn is_watching(socket: &Arc<dyn Socket>, room: RoomId) -> bool {
 
 struct SpectatorReplica {
     feed: SpectatorFeed,
+    game: Option<GameId>,
     view: SpectatorView,
     /// The messages produced by the current input, serialised once for all spectators.
     messages: Arc<Mutex<Vec<Box<RawValue>>>>,
@@ -244,6 +246,7 @@ impl SpectatorReplica {
     fn open(
         host: &BattleHost,
         room: RoomId,
+        game: Option<GameId>,
         mut view: SpectatorView,
         ended: Option<&EndedBattle>,
     ) -> Option<Self> {
@@ -255,6 +258,7 @@ impl SpectatorReplica {
         debug!(room.id = %room, delay_ms = view.delay_ms, "opened a spectator replica");
         Some(Self {
             feed,
+            game,
             view,
             messages,
             over: ended.is_some(),
@@ -303,7 +307,7 @@ impl SpectatorReplica {
                 continue;
             }
             socket.while_watching(room, || {
-                socket.notify(Notice::Entered(room, self.feed.replica.setup()));
+                socket.notify(Notice::Entered(room, self.game.as_ref(), self.feed.replica.setup()));
                 self.feed.replica.send_missed_from(
                     self.view.viewer,
                     &*socket,
