@@ -30,40 +30,45 @@ const PARTS = /** @type {const} */ (['again', 'sit-too', 'to-room', 'withdraw', 
 /** Draws the line below the result, and chooses its buttons. @param {State} state @param {string} me */
 export function drawRematch(state, me) {
   const { room, battle, isCorrespondence } = state.status
-  const { line, parts } =
-    room && !(isCorrespondence && battle?.role === 'player') ? nextInRoom(room, state.status, me) : nextOutside(state, me)
+  const { line, parts } = room && !(isCorrespondence && battle?.role === 'player') ? nextInRoom(room, state, me) : nextOutside(state, me)
   show(at('rematch'), line)
   reveal(Object.fromEntries(PARTS.map(id => [id, parts[id]])))
 }
 
-/** @param {PrivateRoom} room @param {Status<any>} status @param {string} me @returns {Next} */
-function nextInRoom(room, { result }, me) {
+/** Says why the last press has started nothing. @param {State} state */
+function failureOf({ status, notice }) {
+  if (notice?.key === 'gamesFull' || notice?.key === 'noSuchGame') return words()[notice.key]
+  return status.result && notice?.key === 'failed' && words().failed(notice.message)
+}
+
+/** @param {PrivateRoom} room @param {State} state @param {string} me @returns {Next} */
+function nextInRoom(room, state, me) {
+  const { result } = state.status
   const [say, asking, hasFreeSeat] = [words(), askingRivalOf(room, me), room.players.length < room.config.maxPlayers]
   if (!playerIn(room, me)) return { line: !hasFreeSeat && say.watchNext, parts: { 'sit-too': hasFreeSeat } }
   if (result?.reason === 'left' && room.status !== 'waiting') return { line: say.playNext, parts: {} }
   const isAlone = room.players.length === 1 && !isTable(room) && !isPractice(room)
   return {
-    line: asking ? say.wantsRematch(asking.playerName) : isAlone && say.rivalLeft,
+    line: failureOf(state) || (asking ? say.wantsRematch(asking.playerName) : isAlone && say.rivalLeft),
     parts: { again: true, 'to-room': isTable(room), refuse: asking && !isTable(room) },
   }
 }
 
 /** @param {State} state @param {string} me @returns {Next} */
-function nextOutside({ status, notice }, me) {
-  const say = words()
+function nextOutside(state, me) {
+  const [{ status, notice }, say] = [state, words()]
   const { battle, players, result, isCorrespondence } = status
   if (notice?.key === 'removed') return { line: say.removed, parts: {} }
   if (battle?.role !== 'player') return { parts: {} }
   const [offer, isWaiting] = [offerFor(status), hasOffered(status)]
   const rival = players.length > 2 ? say.everyone : (players.find(({ id }) => id !== me)?.name ?? '')
   if (isWaiting) return { line: say.wait(rival), parts: { withdraw: true, unrated: true } }
-  const refusal = (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch' || notice?.key === 'noSuchGame') && say[notice.key]
-  const failure = notice?.key === 'gamesFull' ? say.gamesFull : result && notice?.key === 'failed' && say.failed(notice.message)
+  const refusal = (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch') && say[notice.key]
   // One who has left may be in another battle by now.
   const isIncomplete = result?.reason === 'left' || (!isCorrespondence && players.some(({ hasLeft }) => hasLeft))
   const again = !isIncomplete && (offer || notice?.key !== 'rematchDeclined')
   return {
-    line: failure || (offer ? say.wantsRematch(offer.playerName) : refusal),
+    line: failureOf(state) || (offer ? say.wantsRematch(offer.playerName) : refusal),
     parts: {
       again,
       unrated: again && players.length > 1 && !players.some(({ id }) => isBot(id)),

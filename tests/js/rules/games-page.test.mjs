@@ -62,11 +62,20 @@ test('the client plays and reads the game that it or a start names', async () =>
   await bob.join(undefined, { game })
   const first = await until('a turn', () => [ann, bob].find(it => it.status.choices.length > 0))
   assert.deepEqual([first.status.game, (await liveBattles(url, { game })).length, await liveBattles(url)], [game, 1, []])
+  const watcher = await Client.create(url)
+  await watcher.watch(first.status.battle.id)
+  await until('the view', () => watcher.status.view)
+  assert.equal(watcher.status.game, game)
   await Promise.all([ann.next('end'), bob.next('end'), first.choose('win')])
   assert.deepEqual([(await ratings(url, ann.playerId, { game })).length, await ratings(url, ann.playerId)], [1, []])
   assert.equal((await leaderboard(url, 'blitz', { game })).total, 2)
   await bob.join(undefined, { rematchOf: bob.status.battle.id })
   assert.equal(bob.status.queue.game, game)
+  await ann.join(undefined, { rematchOf: ann.status.battle.id })
+  await until('the rematch', () => ann.battles.length === 2)
+  const phone = await Client.create(url, { playerId: ann.playerId, token: ann.token })
+  await until('the takeover', () => phone.status.view)
+  assert.equal(phone.status.game, game)
 })
 
 test('the page lists the games, and the queue, a rematch, ratings and bots stay within one', async () => {
@@ -137,8 +146,13 @@ test('links lead to their own game, and Your games opens each battle with its lo
 
 test('an unknown or retired game says so, and offers the others', async () => {
   const { node, play } = await serveGames()
-  const ann = await open(`${play}?game=crows`, 'Ann')
+  const [ann, bob] = [await open(`${play}?game=crows`, 'Ann'), await open(`${play}?game=crows`, 'Bob')]
+  await press(bob, 'Play against a bot')
+  await board(bob, 'crows')
   await node.cli('games', 'retire', 'crows')
+  await giveUp(bob)
+  await press(bob, 'Play again')
+  await bob.locator('#rematch', { hasText: 'This game is not offered here' }).waitFor()
   await ann.getByText('This game is not offered here').waitFor()
   assert.deepEqual(await ann.locator('#catalogue span').allTextContents(), ['Acorns', 'Beetle Race'])
   await ann.goto(`${play}?game=chess`)
