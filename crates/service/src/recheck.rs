@@ -7,7 +7,8 @@
 //! A private room needs no hold, because starting its battle validates all teams against the pack in the command. This
 //! module only notifies its players early.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use serverv2_machine::{
 };
 use serverv2_raft::next_poll;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tracing::debug;
 
 use crate::private_rooms::purpose;
@@ -34,20 +35,33 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of results proposed together. The remaining tickets wait for the next batch.
 const BATCH: usize = 64;
 
-/// Runs until the dispatcher exits. The dispatcher's progress wakes it.
+/// Runs until the dispatcher exits. The dispatcher's progress wakes it. Each game has a task of its own, so that slow rules
+/// delay no other game.
 pub(crate) async fn run(service: Weak<Service>, mut delivered: watch::Receiver<u64>) {
-    let mut rooms_checked_for = Vec::new();
+    let mut rooms_checked_for = BTreeMap::<GameId, PackRef>::new();
+    let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<GameId, AbortHandle>::new());
     while let Some(service) = service.upgrade() {
-        let mut stalled = BTreeSet::new();
-        while service.recheck_tickets(&mut stalled).await {}
-        let games: Vec<_> = service.cluster.read(|machine, _| machine.games().collect()).value;
-        if games != rooms_checked_for {
-            let is_checked = |game: &Game| {
-                rooms_checked_for.iter().any(|it: &Game| it.id == game.id && it.pack == game.pack)
-            };
-            let changed: Vec<_> = games.iter().filter(|game| !is_checked(game)).collect();
-            service.recheck_rooms(&changed).await;
-            rooms_checked_for = games;
+        while tasks.try_join_next().is_some() {}
+        running.retain(|_, task| !task.is_finished());
+        let is_leader = service.cluster.status().is_leader;
+        let due = service.cluster.read(|machine, _| {
+            let held = service.held_here(machine, is_leader).map(|(game, _)| (game, None));
+            let changed =
+                machine.games().filter(|it| rooms_checked_for.get(&it.id) != Some(&it.pack));
+            let mut due: BTreeMap<GameId, Option<Game>> = held.collect();
+            due.extend(changed.map(|game| (game.id.clone(), Some(game))));
+            due
+        });
+        for (id, changed) in due.value {
+            let Entry::Vacant(slot) = running.entry(id.clone()) else { continue };
+            rooms_checked_for.extend(changed.iter().map(|it| (id.clone(), it.pack.clone())));
+            let service = service.clone();
+            slot.insert(tasks.spawn(async move {
+                while service.recheck_tickets(&id).await {}
+                if let Some(game) = changed {
+                    service.recheck_rooms(&game).await;
+                }
+            }));
         }
         drop(service);
         next_poll(MIN_INTERVAL).await;
@@ -59,7 +73,6 @@ pub(crate) async fn run(service: Weak<Service>, mut delivered: watch::Receiver<u
 
 /// A ticket that is waiting for its result.
 struct HeldTicket {
-    game: GameId,
     pack: PackRef,
     session: SessionKey,
     position: u64,
@@ -70,40 +83,34 @@ struct HeldTicket {
 }
 
 impl Service {
-    /// Validates this node's oldest held tickets. Returns whether there may be more. A game whose rules this node cannot run
-    /// now is added to `stalled`, and its tickets stay on hold.
-    async fn recheck_tickets(self: &Arc<Self>, stalled: &mut BTreeSet<GameId>) -> bool {
+    /// Validates a game's oldest held tickets on this node. Returns whether there may be more. They stay on hold while this
+    /// node cannot run the rules.
+    async fn recheck_tickets(self: &Arc<Self>, game: &GameId) -> bool {
         let is_leader = self.cluster.status().is_leader;
         let tickets =
-            self.cluster.read(|it, records| self.held_tickets(it, records, is_leader, stalled));
-        let (mut commands, stalled_before) = (Vec::new(), stalled.len());
-        let mut games = BTreeMap::new();
-        for ticket in tickets.value {
-            let (game, session, position) =
-                (ticket.game.clone(), ticket.session.clone(), ticket.position);
-            if stalled.contains(&game) {
-                continue;
-            }
-            if !games.contains_key(&game) {
-                games.insert(game.clone(), self.active_pack(Some(game.as_str())).await);
-            }
-            let (pack, result) = match &games[&game] {
+            self.cluster.read(|it, records| self.held_tickets(it, records, is_leader, game)).value;
+        if tickets.is_empty() {
+            return false;
+        }
+        let (active, mut commands) = (self.active_pack(Some(game.as_str())).await, Vec::new());
+        for ticket in tickets {
+            let (session, position) = (ticket.session.clone(), ticket.position);
+            let (pack, result) = match &active {
                 Ok(active) => (active.game.pack.clone(), self.readmit(active, ticket).await),
                 Err(Error::UnknownGame(_)) => (ticket.pack, Err(GAME_RETIRED.to_owned())),
                 Err(_) => (ticket.pack, Err("Failed to add to matchmaking queue".to_owned())),
             };
             if result.as_ref().is_err_and(|why| *why == TeamRejection::Unchecked.to_string()) {
-                stalled.insert(game);
-            } else {
-                commands.push(RecheckTicket::new(session, position, pack, result));
+                break;
             }
+            commands.push(RecheckTicket::new(session, position, pack, result));
         }
         let mut proposals = JoinSet::new();
         for command in commands {
             let cluster = self.cluster.clone();
             proposals.spawn(async move { cluster.propose(command, None).await });
         }
-        let mut any = stalled.len() > stalled_before;
+        let mut any = false;
         for outcome in proposals.join_all().await {
             any |=
                 outcome.inspect_err(|error| debug!(%error, "a recheck was not committed")).is_ok();
@@ -111,25 +118,31 @@ impl Service {
         any
     }
 
+    /// Returns the held tickets that this node has to validate, each with its game.
+    fn held_here<'a>(
+        &self,
+        machine: &'a Machine,
+        is_leader: bool,
+    ) -> impl Iterator<Item = (GameId, TicketView<'a>)> + use<'a> {
+        let me = self.cluster.node();
+        let tickets = machine.held_tickets().filter(move |it| match machine.session(it.session) {
+            Some(held) => held.node == me,
+            None => is_leader && it.session.is_away(),
+        });
+        tickets.map(|it| (machine.game_id(it.queue.map(|it| &it.0.rule_set)), it))
+    }
+
     fn held_tickets(
         &self,
         machine: &Machine,
         records: &dyn Records,
         is_leader: bool,
-        stalled: &BTreeSet<GameId>,
+        game: &GameId,
     ) -> Vec<HeldTicket> {
-        let me = self.cluster.node();
-        let is_here = |session: &SessionKey| match machine.session(session) {
-            Some(held) => held.node == me,
-            None => is_leader && session.is_away(),
-        };
-        let game_of = |it: &TicketView<'_>| machine.game_id(it.queue.map(|it| &it.0.rule_set));
-        let tickets = machine.held_tickets().filter(|ticket| is_here(ticket.session));
-        let tickets = tickets.filter(|ticket| !stalled.contains(&game_of(ticket)));
-        let held = tickets.take(BATCH).filter_map(|ticket| {
+        let tickets = self.held_here(machine, is_leader).filter(|(id, _)| id == game);
+        let held = tickets.take(BATCH).filter_map(|(_, ticket)| {
             let name = machine.display_name(records, ticket.session);
             Some(HeldTicket {
-                game: game_of(&ticket),
                 // Any pack will do to drop the ticket of a forgotten game.
                 pack: machine.ticket_game(ticket.session).or_else(|| machine.game(None).ok())?.pack,
                 rematch: ticket.rematch.cloned(),
@@ -179,13 +192,13 @@ impl Service {
         Ok(Readmission { team, clocks, queue, known })
     }
 
-    /// Validates the players in these games' waiting rooms who are connected to this node or to none.
-    async fn recheck_rooms(&self, games: &[&Game]) {
+    /// Validates the players in a game's waiting rooms who are connected to this node or to none.
+    async fn recheck_rooms(&self, game: &Game) {
         let me = self.cluster.node();
         let players = self.cluster.read(|machine, _| {
-            let waiting = machine.private_rooms().filter(|room| {
-                room.is_waiting() && games.iter().any(|game| game.owns(&room.config.rule_set))
-            });
+            let waiting = machine
+                .private_rooms()
+                .filter(|room| room.is_waiting() && game.owns(&room.config.rule_set));
             let sessions = waiting
                 .flat_map(|private_room| &private_room.players)
                 .map(|member| &member.session);

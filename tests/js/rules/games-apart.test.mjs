@@ -34,7 +34,7 @@ async function twoGames(t, env) {
     await Promise.all(pair.map(player => player.hears('TURN_ACTION')))
     return pair
   }
-  return { node, meet }
+  return { node, meet, rules, PACKS_DIR }
 }
 
 /** Submits a choice whose answer may never come. @param {Writer} player @param {string} choice */
@@ -85,4 +85,19 @@ test('a game admits players while another refuses those who wait behind a loopin
   for (const { socket } of players) socket.emit('joinMatchmaking', { game: 'stuck', ruleSetId: 'live', team: 'loop' }, it => answers.push(it))
   await meet('letters')
   await until('a refusal that can be retried', () => answers.some(it => it.details === 'Failed to add to matchmaking queue'))
+})
+
+test('the waiting players of a game are checked again while a new version of another loops', async t => {
+  const { node, rules, PACKS_DIR } = await twoGames(t)
+  const checks = { stuck: "while (team === 'old');", letters: "if (team === 'old') return 'too old'" }
+  const [refused, dirs] = [[], []]
+  for (const [game, check] of Object.entries(checks)) {
+    const [player] = await writers(node)
+    await player.ok('joinMatchmaking', { game, ruleSetId: 'live', team: 'old' })
+    player.socket.on('matchmakingError', () => refused.push(game))
+    dirs.push(writeFiles({ 'rules.js': rules.replace('save:', `checkTeam(team) { ${check} },\n  $&`) }, join(PACKS_DIR, game)))
+  }
+  await node.cli('deploy', ...dirs)
+  await until('both refusals', () => refused.length === 2)
+  assert.deepEqual(refused, ['letters', 'stuck'])
 })
