@@ -25,7 +25,8 @@ function ask(url, options = {}) {
   const answered = new Promise((resolve, reject) => {
     const request = get(url, { agent: false, ...tls, ...options }, answer => {
       const certificate = answer.socket.getPeerCertificate?.().subject?.CN
-      answer.resume().once('end', () => resolve({ status: answer.statusCode, headers: answer.headers, certificate }))
+      const group = answer.socket.getEphemeralKeyInfo?.().name
+      answer.resume().once('end', () => resolve({ status: answer.statusCode, headers: answer.headers, certificate, group }))
     })
     request.once('error', reject)
   })
@@ -43,6 +44,7 @@ test('players connect by TLS, and a new certificate needs no restart', async t =
   const url = server.url.replace('http:', 'https:')
   // From this machine plain words do, as for health checks and bots.
   const { playerId } = await createGuest(server.url)
+  assert.equal((await ask(`${url}/health`, { ecdhCurve: 'X25519:P-384' })).group, 'X25519')
   for (const transports of [['websocket'], ['polling', 'websocket']]) {
     const guest = await Guest.create(url, { query: { playerId }, transports, reconnection: false, ...tls })
     await guest.ok('getServerState')
