@@ -131,6 +131,11 @@ impl Machine {
         })
     }
 
+    /// Returns whether a new battle can be scripted. Load control then assumes that it is, because those cost far more.
+    pub fn offers_scripted_rules(&self) -> bool {
+        self.games().any(|game| !game.is_retired && game.pack.is_scripted())
+    }
+
     /// Returns the game of a stored rule set, even if it is retired.
     pub fn game_of(&self, rule_set: &RuleSetId) -> Option<Game> {
         match (&*self.games, rule_set.prefix()) {

@@ -57,7 +57,7 @@ impl Machine {
     }
 
     /// Any node can own a scripted battle, so the limits add up. Any other battle runs wherever its players are, so
-    /// it needs most nodes. The default game stands for all.
+    /// it needs most nodes.
     fn has_reached_limits(&self, kind: StartKind) -> bool {
         let (mut nodes, mut full, mut battles, mut limits) = (0, 0, 0, 0_usize);
         for (id, node) in self.nodes.iter().filter(|(id, _)| self.nodes.is_active(*id)) {
@@ -73,7 +73,7 @@ impl Machine {
         if full == 0 {
             return false;
         }
-        match self.game(None).is_ok_and(|game| game.pack.is_scripted()) {
+        match self.offers_scripted_rules() {
             // The sums also cover a node that never fills up, because it fails and passes its battles on.
             true => battles >= limits,
             false => 2 * full >= nodes,

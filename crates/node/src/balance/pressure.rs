@@ -132,10 +132,7 @@ impl Pressure {
         let (battles, is_scripted) = self
             .cluster
             .read(|machine, _| {
-                (
-                    machine.battles_at(self.cluster.node()),
-                    machine.game(None).is_ok_and(|game| game.pack.is_scripted()),
-                )
+                (machine.battles_at(self.cluster.node()), machine.offers_scripted_rules())
             })
             .value;
         let (from, to) =
