@@ -138,6 +138,20 @@ test('the command becomes the server, with its process id, signals and exit code
   assert.equal(await server.stop('SIGINT'), 0, server.tail)
 })
 
+test('npm run deploy stops if npm has kept a flag, or if nothing names the cluster', async () => {
+  const cwd = writeFiles({ 'package.json': JSON.stringify({ scripts: { deploy: `${await launcher()} deploy nowhere` } }) })
+  const DEPLOY_URL = 'http://127.0.0.1:1'
+  const own = { HOME: cwd, PATH: FROM_CARGO, npm_config_update_notifier: 'false' }
+  for (const [flags, env, stderr] of [
+    ['--dry-run', { DEPLOY_URL }, /npm run deploy -- --dry-run/],
+    ['--rollback', { DEPLOY_URL }, /npm run deploy -- --rollback/],
+    ['', { DEPLOY_URL: '' }, /set DEPLOY_URL/],
+    [`-- --dry-run --url=${DEPLOY_URL}`, {}, /set DEPLOY_SECRET/],
+  ]) {
+    await assert.rejects(run('sh', ['-c', `npm run deploy ${flags}`], { cwd, env: { ...own, ...env } }), { code: 2, stderr })
+  }
+})
+
 test('without a binary, the command says what to do on each platform', async () => {
   const command = await launcher()
   for (const [platform, arch, stderr] of [
