@@ -32,6 +32,7 @@ fn unusable(dir: &Path, error: &dyn std::fmt::Display) -> Failure {
 
 impl Source {
     pub(super) fn read(dir: PathBuf) -> Result<Self, Failure> {
+        pack::check_complete(&dir).map_err(|it| unusable(&dir, &it))?;
         let (id, pack, rules) = match pack::read_local(&dir).map_err(|it| unusable(&dir, &it))? {
             Some(it) => (it.bundle.id.clone(), reference(&it.bundle), Some([it.clone(), it])),
             None => {

@@ -126,6 +126,8 @@ test('games are switched all or none, and not by a dry run', async t => {
   const { url, cli, games } = await start(t)
   const [dice, tiles] = [game('dice', 1), game('tiles', 1)]
   await assertFails(1, /tiles.*`turns` must be/s, ['deploy', dice, game('tiles', 2, "turns: 'hiden'"), '--url', url])
+  const withoutLfs = withAssets({ 'art/card.png': `version https://git-lfs.github.com/spec/v1\noid sha256:${'0'.repeat(64)}\nsize 9\n` })
+  await assertFails(1, /card\.png.*git lfs pull/, ['deploy', dice, withoutLfs, '--url', url])
   await assertFails(2, /are both the game dice/, ['deploy', dice, game('dice', 2), '--url', url])
   await assertFails(2, /has no pack\.json/, ['deploy', dice, temporary(), '--url', url])
   const dry = await cli('deploy', dice, tiles, '--dry-run')

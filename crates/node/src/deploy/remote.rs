@@ -54,7 +54,9 @@ impl Remote {
         let answer = match tokio::time::timeout(self.timeout, self.exchange(url, body)).await {
             Ok(Ok(response)) => read(url, response),
             Ok(Err(error)) => Err(CallError::Lost(format!("{url}: {error}"))),
-            Err(_) => Err(CallError::Lost(format!("{url} did not answer in time"))),
+            Err(_) => Err(CallError::Lost(format!(
+                "{url} did not answer in time (a slow connection needs a longer --timeout)"
+            ))),
         };
         if answer.is_err() {
             self.current.set((self.current.get() + 1) % self.urls.len());
