@@ -44,6 +44,11 @@ const PACKAGE: &str = r#"{
 const BUILD: &str = include_str!("../../../examples/boardgame-io/build.mjs");
 const RULE_SET: &str = include_str!("../../../examples/boardgame-io/rulesets/friends.toml");
 const IGNORED: &str = include_str!("../../../examples/boardgame-io/.gitignore");
+/// Usual names of a directory that holds one part of a game.
+const PARTS: [&str; 12] = [
+    "app", "apps", "backend", "client", "front", "frontend", "game", "packages", "server", "src",
+    "ui", "web",
+];
 
 /// A value that one of the project's files exports.
 struct Export {
@@ -143,12 +148,22 @@ pub fn create_beside(
             dir.canonicalize().map_err(|error| CreateError::Unwritable(dir.to_owned(), error))?;
         Ok(contents(&pack, project, &game, board.as_ref()))
     })?;
-    let summary = "now builds your project, with the packages that the project has installed.";
-    print_next_steps(dir, (&name, summary), Palette { colours }, out)
+    let summary = format!(
+        "now builds your project, with the packages that the project has installed. The game's id is {}, in pack.json.",
+        package_name(&name_of(project))
+    );
+    print_next_steps(dir, (&name, &summary), Palette { colours }, out)
+}
+
+/// Returns the name of the nearest directory that is named after the game. Two games in directories named `client` would
+/// otherwise replace each other on a cluster.
+fn name_of(project: &Path) -> String {
+    let mut names = project.ancestors().filter_map(Path::file_name).map(|it| it.to_string_lossy());
+    names.find(|it| !PARTS.contains(&&*it.to_lowercase())).unwrap_or_default().into_owned()
 }
 
 fn contents(pack: &Path, project: &Path, game: &Export, board: Option<&Export>) -> Contents {
-    let (name, src) = (project.file_name().unwrap_or_default().to_string_lossy(), pack.join("src"));
+    let (name, src) = (name_of(project), pack.join("src"));
     let (id, game) = (package_name(&name), game.import("game", &src));
     let look =
         if board.is_some() { ",\n  \"look\": \"look.js\",\n  \"assets\": \"assets\"" } else { "" };
@@ -189,6 +204,13 @@ fn contents(pack: &Path, project: &Path, game: &Export, board: Option<&Export>) 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn game_is_not_named_after_one_of_its_parts() {
+        for project in ["/ann/shogi", "/ann/shogi/Client", "/ann/shogi/packages/web"] {
+            assert_eq!(name_of(Path::new(project)), "shogi");
+        }
+    }
 
     #[test]
     fn finds_exported_values_but_not_types_or_comments() {

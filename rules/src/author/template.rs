@@ -192,10 +192,11 @@ fn write(
         move |error| CreateError::Unwritable(path, error)
     };
     created.dir(dir).map_err(unwritable(dir))?;
-    let mut entries = fs::read_dir(dir).map_err(unwritable(dir))?;
-    if let Some(entry) = entries.next() {
+    for entry in fs::read_dir(dir).map_err(unwritable(dir))? {
         let name = entry.map_err(unwritable(dir))?.file_name();
-        return Err(CreateError::NotEmpty(dir.to_owned(), escaped(&name.to_string_lossy())));
+        if name != ".git" {
+            return Err(CreateError::NotEmpty(dir.to_owned(), escaped(&name.to_string_lossy())));
+        }
     }
     // Canonicalise to get a name for paths such as `.`.
     let absolute = dir.canonicalize().map_err(unwritable(dir))?;
@@ -235,12 +236,20 @@ fn personalise(file: &str, bytes: &[u8], title: &str) -> Vec<u8> {
 }
 
 /// Converts a title to a valid npm package name and pack id: lower-case letters, digits and hyphens.
+///
+/// A hash stands for the letters that it cannot have, because games with the same id replace each other on a cluster.
 pub(super) fn package_name(title: &str) -> String {
+    let mut hash = String::new();
+    if title.contains(|it: char| it.is_alphanumeric() && !it.is_ascii()) {
+        let step = |hash: u32, byte| hash.wrapping_mul(31).wrapping_add(u32::from(byte));
+        hash = format!("-{:06x}", title.bytes().fold(0, step) % (1 << 24));
+    }
     let plain = title.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric(), "-");
     let words: Vec<&str> = plain.split('-').filter(|word| !word.is_empty()).collect();
-    let name: String = words.join("-").chars().take(NAME_MAX).collect();
+    let name: String = words.join("-").chars().take(NAME_MAX - hash.len()).collect();
     let name = name.trim_end_matches('-');
-    if name.is_empty() || name == "node-modules" { "game".into() } else { name.into() }
+    let name = if name.is_empty() || name == "node-modules" { "game" } else { name };
+    format!("{name}{hash}")
 }
 
 /// Converts a directory name to a title: `tide-pool` becomes "Tide pool".
@@ -278,7 +287,8 @@ mod tests {
             ("tide-pool", "tide-pool", "Tide pool"),
             ("My Game (2)", "my-game-2", "My Game (2)"),
             ("_x_", "x", "X"),
-            ("海战", "game", "海战"),
+            ("海战", "game-c7dd6e", "海战"),
+            ("象棋", "game-ef33b6", "象棋"),
             ("--", "game", "Game"),
         ] {
             assert_eq!((&*package_name(dir), &*headline(dir)), (name, title), "{dir}");

@@ -14,6 +14,7 @@ fn no_packages() -> io::Result<Packages> {
 fn new_game_is_named_after_its_dir_and_passes_test() {
     let dir = tempfile::tempdir().unwrap();
     let game = dir.path().join("games/Tide Pool");
+    fs::create_dir_all(game.join(".git")).unwrap();
     let mut out = Vec::new();
     create(&game, Template::Harbour, no_packages, false, &mut out).unwrap();
     let read = |name: &str| fs::read_to_string(game.join(name)).unwrap();
