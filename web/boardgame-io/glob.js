@@ -7,8 +7,10 @@ import { runInNewContext } from 'node:vm'
 
 import { filesIn } from './project.js'
 
-const CALL = /\bimport\.meta\.glob(Eager)?(?:<[^()]*>)?\(((?:"[^"\n]*"|'[^'\n]*'|`[^`]*`|[^()"'`])*)\)/g
-const COMMENT_OR_TEXT = /"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`[^`$\n]*`|\/\/.*|\/\*[\s\S]*?\*\//g
+const START = /\bimport\s*\.meta\s*\.glob(Eager)?\s*[<(]/g
+const CALL =
+  /\bimport\s*\.meta\s*\.glob(Eager)?\s*(?:<[^;]*?>)?\(((?:"[^"\n]*"|'[^'\n]*'|`[^`]*`|\/\/.*\n|\/\*[^*]*\*+(?:[^*/][^*]*\*+)*\/|[^()"'`/])*)\)/g
+const COMMENT_OR_TEXT = /"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:(?!import\.meta)[^`\n])*`|\/\/.*|\/\*[\s\S]*?\*\//g
 const SCRIPT = /\.([cm]?[jt]sx?|svg\?react)$/
 const OPTIONS = ['eager', 'import', 'query', 'as']
 /** Gives a file that is no script the exports that it has in Vite. */
@@ -57,11 +59,11 @@ function resultOf(literals, isEager, file, site) {
 
 /** Throws if a call cannot be replaced. No line moves. @param {string} source @param {string} file @param {Site} site */
 export function expandGlobs(source, file, site) {
-  if (!source.includes('import.meta.glob')) return source
+  if (source.search(START) < 0) return source
   const code = source.replace(COMMENT_OR_TEXT, text => ' '.repeat(text.length))
   const calls = new Map(Array.from(source.matchAll(CALL), call => [call.index, call]))
   let [expanded, end] = ['', 0]
-  for (const { index } of code.matchAll(/\bimport\.meta\.glob(Eager)?[<(]/g)) {
+  for (const { index } of code.matchAll(START)) {
     try {
       const [call, eager, literals] = calls.get(index) ?? []
       if (!call) throw new Error('its arguments must be literals')
@@ -74,4 +76,17 @@ export function expandGlobs(source, file, site) {
     }
   }
   return expanded + source.slice(end)
+}
+
+/**
+ * Throws if a call is left, as when text before it looks like the start of a comment.
+ * @param {string} expanded
+ * @param {string} file
+ * @param {Pick<typeof import('esbuild'), 'transform'>} esbuild
+ */
+export async function checkExpanded(expanded, file, esbuild) {
+  if (expanded.search(START) < 0) return
+  const define = { 'import.meta.glob': '__unreadGlob', 'import.meta.globEager': '__unreadGlob' }
+  const { code } = await esbuild.transform(expanded, { loader: file.endsWith('.ts') ? 'ts' : 'tsx', define, sourcefile: file })
+  if (code.includes('__unreadGlob(')) throw new Error(`${file}: cannot read import.meta.glob: move it to the top of the file`)
 }

@@ -9,7 +9,7 @@ import { dirname, extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 import { afterBabel } from './babel.js'
-import { expandGlobs } from './glob.js'
+import { checkExpanded, expandGlobs } from './glob.js'
 import { filesIn, findPackage, readText } from './project.js'
 
 export const MEDIA =
@@ -107,6 +107,7 @@ export const bundlerImports = (dirs, project) => ({
       const expanded = expand(type.startsWith('j') ? withoutUnusedImports(source) : source, dirname(path), project)
       const site = { root: project?.root ?? dirs[0], aliases: project?.aliases ?? [] }
       const contents = await afterBabel(expandGlobs(expanded, path, site), path, dirs)
+      await checkExpanded(contents, path, build.esbuild)
       return contents === source ? undefined : { contents, loader: type === 'js' ? 'jsx' : /** @type {'ts'} */ (type) }
     })
   },

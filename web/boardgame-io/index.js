@@ -15,7 +15,7 @@ import { messageOf } from './chat.js'
 import { checkGame, stylesOf } from './check.js'
 import { logJson, partOf, record } from './log.js'
 import { Engine, playersOf, positionOf, Refusal } from './match.js'
-import { orElse, Referee } from './referee.js'
+import { logThrown, orElse, Referee } from './referee.js'
 import { differs, startsPhase } from './rounds.js'
 import { without } from './waiting.js'
 
@@ -206,8 +206,7 @@ export function toRules(game, options = {}) {
         return null
       } catch (error) {
         if (error instanceof Refusal) return error.message
-        // Its text may contain a secret, so a node's log gets only its place.
-        console.error(error)
+        logThrown(error)
         return 'The game could not make that move.'
       }
     },

@@ -18,12 +18,16 @@ import { certainly, guess, situationOf } from './waiting.js'
 const PASSES = /^moves\.(pass|skip)(_?turn)?$/i
 const QUOTED_CHARS_MAX = 200
 
+/** A node logs only an `Error`, and without its text, which may contain a secret. @param {unknown} thrown */
+export const logThrown = thrown =>
+  thrown instanceof Error ? console.error(thrown) : console.error(thrown, new Error('the game threw a value that is no Error'))
+
 /** Calls the game's code, whose failure must not end the battle. @template T @param {() => T} call @param {T} fallback */
 export function orElse(call, fallback) {
   try {
     return call()
   } catch (error) {
-    if (!(error instanceof Refusal)) console.error(error)
+    if (!(error instanceof Refusal)) logThrown(error)
     return fallback
   }
 }

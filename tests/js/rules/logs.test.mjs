@@ -88,3 +88,12 @@ test('in production, a boardgame.io move that throws again and again is logged o
   assert.deepEqual(places.slice(0, 2), ['game shear src/game.js:3 TypeError', 'game trip src/game.js:3 TypeError'])
   assert.deepEqual(node.lines('a secret'), [])
 })
+
+test('in production, a boardgame.io move that throws a text is logged without it', async t => {
+  const node = await serve(t, 'run', await built(project('export default { moves: { shear(_, barn) { throw barn } } }')))
+  const [ann] = await pair(node.url)
+  await until('a prompt', () => ann.status.choices.length > 0)
+  await assert.rejects(ann.choose({ action: 'moves.shear', args: '["a secret"]' }), { code: 'CHOICE_REFUSED' })
+  assert.equal((await until('the exception', () => failuresOf(node)[0])).game, 'game')
+  assert.deepEqual(node.lines('a secret'), [])
+})

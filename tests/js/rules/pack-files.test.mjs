@@ -30,13 +30,17 @@ const gameWith = (/** @type {string} */ G) => `export default { setup: () => (${
 test('import.meta.glob gives what it gives in Vite', async () => {
   const G = `{
     // import.meta.glob(pattern) needs literals.
-    named: import.meta.glob('/cards/*.json', { eager: true, import: 'default' }),
+    route: \`\${1}/*\`,
+    named: import.meta
+      .glob('/cards/*.json', { // It's eager.
+        eager: true, import: 'default' }),
     whole: import.meta.glob(['../cards/**/*.(json|js)', '!**/red.json'], { eager: true }),
     raw: import.meta.glob('../cards/*.txt', { eager: true, query: '?raw', import: 'default' }),
   }`
   const files = { 'cards/red.json': '[3]', [`cards/more/${'bär'.normalize('NFD')}.json`]: '\ufeff{"n": 1}', 'cards/._red.json': '\0', 'cards/a.js': 'export const n = 2', 'cards/a.txt': 'ace' }
   const { battle } = await localBattle(await built(project(gameWith(`JSON.parse(JSON.stringify(${G}))`), files)))
   assert.deepEqual(battle.views[0].G, {
+    route: '1/*',
     named: { '/cards/red.json': [3] },
     whole: { '../cards/a.js': { n: 2 }, '../cards/more/bär.json': { n: 1, default: { n: 1 } } },
     raw: { '../cards/a.txt': 'ace' },
@@ -47,6 +51,7 @@ test('the build names a glob that it cannot read, and a placeholder of Git LFS',
   for (const [source, message] of [
     [`\n${gameWith('import.meta.glob(pattern)')}`, /game\.js:2: cannot read import\.meta\.glob: its arguments must be literals/],
     [gameWith("import.meta.glob('./*.js', { exhaustive: true })"), /`exhaustive` is not supported/],
+    [`const slashes = /[/*]/\n${gameWith("import.meta.glob('./**/*.js')")}`, /cannot read import\.meta\.glob: move it/],
     [`import ace from './ace.png'\n${gameWith('{ ace }')}`, /ace\.png is only a placeholder of Git LFS/],
     [`import deck from './deck.json'\n${gameWith('{ deck }')}`, /deck\.json is only a placeholder of Git LFS/],
   ]) await assert.rejects(buildOf(project(source, { 'src/ace.png': POINTER, 'src/deck.json': POINTER })), ({ stderr }) => (assert.match(stderr, message), true))
