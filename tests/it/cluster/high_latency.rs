@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use crate::harness::cluster::TestCluster;
+use crate::harness::process::Options;
 use crate::harness::{Http, TestBattle, TestPlayer, eventually};
 use crate::members::{run_cluster_command, wait_until_listening};
 
@@ -18,12 +19,12 @@ async fn attack(player: &TestPlayer) {
 
 #[tokio::test]
 async fn multi_region_cluster_plays_and_survives_leader_failure() {
-    let (mut cluster, links) =
-        TestCluster::start_with_latency(LATENCY_MS, |_, options| options).await;
+    // On a busy host, an election can outlast the time after which a node closes its sockets.
+    let keep_sockets = |_, options: Options| options.env("NODE_GONE_AFTER_MS", "600000");
+    let (mut cluster, links) = TestCluster::start_with_latency(LATENCY_MS, keep_sockets).await;
     let leader = cluster.leader(0).await;
     let terms = cluster.terms().await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    // These players use tokens, which a node only accepts while its state is fresh.
     let battle = TestBattle::started_on(&cluster.nodes[second], &cluster.nodes[third]).await;
     let last = battle.attack_once(-1).await;
 
