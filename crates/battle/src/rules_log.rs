@@ -38,6 +38,11 @@ pub(crate) fn loggable(fault: &str) -> &str {
     if is_for_author() { fault } else { fault.split([':', '\n']).next().unwrap_or_default() }
 }
 
+/// Returns what the log may have of a warning. A value that the rules have returned follows ", not ".
+pub(crate) fn loggable_warning(warning: &str) -> &str {
+    if is_muted() { warning.split(", not ").next().unwrap_or_default() } else { warning }
+}
+
 /// The source of log lines: a game's rules, in a battle or outside any.
 #[derive(Clone, Copy)]
 pub(crate) struct RulesLog<'a> {

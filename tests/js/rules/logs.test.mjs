@@ -5,7 +5,7 @@ import { afterEach, test } from 'node:test'
 
 import { Client, closeClients } from '../npm-client.mjs'
 import { freePorts, temporary } from '../programs.mjs'
-import { devNode, memberSettings, Node, OWN_ENGINE, PATIENT, writeFiles } from '../server.mjs'
+import { devNode, memberSettings, Node, OWN_ENGINE, PATIENT, writeFiles, writePack } from '../server.mjs'
 import { until } from '../wait.mjs'
 import { built, pair, project } from './boardgame-io/projects.mjs'
 
@@ -68,6 +68,16 @@ test('in production, a failed battle is logged with its place, and without the o
   await until('the end', () => node.lines('ending the battle').length > 0)
   const [{ game, function: name, source, fault }] = failuresOf(node)
   assert.deepEqual([game, name, source, fault], ['words', 'choose', 'rules.js:9', 'RangeError'])
+  assert.deepEqual(node.lines('a secret'), [])
+})
+
+test('in production, a warning does not quote what the rules have returned', async t => {
+  const validate = 'validate: ({ words }) => (words.length > 0 ? { answer: words[0] } : undefined),'
+  const node = await serve(t, 'run', writePack('words', rulesWith('choices').replace('end:', `${validate} end:`)))
+  const say = await talk(node)
+  await say('a secret')
+  await until('a refusal', () => say('a guess').then(() => false, error => error.code === 'CHOICE_REFUSED'))
+  await until('the warning', () => node.lines('validate() must return nothing').length > 0)
   assert.deepEqual(node.lines('a secret'), [])
 })
 

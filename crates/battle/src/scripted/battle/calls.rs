@@ -20,7 +20,7 @@ use super::{Lifecycle, ScriptedBattle};
 use crate::engine::message::{AnyEvent, Message, Recipients};
 use crate::engine::{CallContext, Sink};
 use crate::places::Place;
-use crate::rules_log::RulesLog;
+use crate::rules_log::{RulesLog, loggable_warning};
 
 /// CPU limit of one call on the battle's coordinator, for each two seats. Other nodes allow a multiple of it.
 const CALL_MAX: Duration = Duration::from_secs(1);
@@ -142,6 +142,7 @@ impl ScriptedBattle {
     pub(super) fn log_warnings(&self, warnings: Vec<String>) {
         let game = &self.pool.bundle().id;
         for warning in warnings {
+            let warning = loggable_warning(&warning);
             log_limited!(warn, game; %game, battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
         }
     }
