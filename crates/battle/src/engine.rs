@@ -19,7 +19,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_machine::{
-    BattleSetup, EndReason, EndSides, Input, LeaveReason, LogTime, Outcome, Seat, Seats, WallTime,
+    BattleSetup, EndReason, EndSides, GameId, Input, LeaveReason, LogTime, Outcome, RoomId, Seat,
+    Seats, WallTime,
 };
 
 use self::forms::BattleForms;
@@ -257,6 +258,9 @@ pub trait Battle: Visible + Send {
     /// Sets a multiplier for the compute limit of scripted rules. Where another node's result is authoritative, this
     /// node must not be stricter than that node.
     fn set_time_limit_factor(&mut self, _factor: u32) {}
+
+    /// Names the battle in the log. `game` is absent for the cluster's first game.
+    fn set_room(&mut self, _room: RoomId, _game: Option<GameId>) {}
 
     /// Sets the battle's rule set, before the first input.
     fn set_rule_set(&mut self, _rule_set: &RuleSet) {}

@@ -179,6 +179,7 @@ impl Replica {
         engine: &dyn BattleEngine,
     ) -> Result<Self, SetupError> {
         let mut battle = engine.init(&setup)?;
+        battle.set_room(room, rule_set.and_then(RuleSetId::named_game));
         let rule_set = engine.rule_sets().get_or_default(rule_set.map(RuleSetId::name));
         battle.set_rule_set(rule_set.for_version(BattleVersion::of(&setup)));
         let ready_clocks =

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use serverv2_machine::NanoId;
+use serverv2_machine::RoomId;
 use serverv2_raft::OngoingCondition;
 use serverv2_rules::{Bundle, RulesError, RulesOutput};
 use tracing::field::display;
@@ -47,17 +47,24 @@ pub(crate) fn loggable_warning(warning: &str) -> &str {
 #[derive(Clone, Copy)]
 pub(crate) struct RulesLog<'a> {
     pub(crate) bundle: &'a Bundle,
-    pub(crate) battle: Option<NanoId>,
+    /// Games with the same rules share a bundle, which names only one of them.
+    pub(crate) game: &'a str,
+    pub(crate) room: Option<RoomId>,
 }
 
-impl RulesLog<'_> {
+impl<'a> RulesLog<'a> {
+    /// For calls outside a battle.
+    pub(crate) fn of(bundle: &'a Bundle) -> Self {
+        Self { bundle, game: &bundle.id, room: None }
+    }
+
     pub(crate) fn console(self, lines: &[String]) {
-        let (game, battle) = (&self.bundle.id, || self.battle.map(display));
+        let (game, room) = (self.game, || self.room.map(display));
         for line in lines {
             if is_for_author() {
-                info!(target: "console", %game, battle.id = battle(), "{line}");
+                info!(target: "console", %game, room.id = room(), "{line}");
             } else {
-                debug!(target: "console", %game, battle.id = battle(), "{line}");
+                debug!(target: "console", %game, room.id = room(), "{line}");
             }
         }
     }
@@ -70,14 +77,14 @@ impl RulesLog<'_> {
 
     /// Logs a failure, unless the game has just had the same one.
     pub(crate) fn failure(self, call: &str, error: &RulesError) {
-        let (game, fault) = (&self.bundle.id, error.to_string());
+        let (game, fault) = (self.game, error.to_string());
         let Some(times) = count_failure(game, error.stack()) else { return };
         // This decodes the source map, which is slow.
         let place = self.bundle.trace().own_frame(error.stack());
         warn!(
             times,
             %game,
-            battle.id = self.battle.map(display),
+            room.id = self.room.map(display),
             function = %place.as_ref().and_then(|it| it.function.as_deref()).unwrap_or(call),
             source = place.as_ref().map(|it| display(format!("{}:{}", it.file, it.line))),
             fault = loggable(&fault),

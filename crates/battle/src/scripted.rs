@@ -68,7 +68,7 @@ impl ScriptedEngine {
         for warning in &pool.info().warnings {
             tracing::warn!(%reference, warning, "the rules probably contain a mistake");
         }
-        RulesLog { bundle: pool.bundle(), battle: None }.console(&pool.info().log);
+        RulesLog::of(pool.bundle()).console(&pool.info().log);
         check_rule_sets(&pool, &rule_sets)?;
         let samples = SampleFormat::classify(&pool.info().teams);
         Ok(Self { pool, reference, rule_sets, samples })
@@ -212,7 +212,7 @@ impl BattleEngine for ScriptedEngine {
         }
         let (team, rule_set) =
             (to_raw_value(team).unwrap_or_default(), to_raw_value(rule_set).unwrap_or_default());
-        let log = RulesLog { bundle: self.bundle(), battle: None };
+        let log = RulesLog::of(self.bundle());
         match execute_alone(&self.pool, &RulesCommand::Team { team: &team, rule_set: &rule_set }) {
             Ok(mut reply) => {
                 log.output("checkTeam", reply.take_output());

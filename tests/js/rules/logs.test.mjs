@@ -81,6 +81,20 @@ test('in production, a warning does not quote what the rules have returned', asy
   assert.deepEqual(node.lines('a secret'), [])
 })
 
+test('an exception is logged with the id that clients see, and with its game although another has the same rules', async t => {
+  const dir = temporary()
+  for (const id of ['words', 'words-beta']) writePack(id, rulesWith('choices'), dir)
+  const node = await serve(t, 'run', dir)
+  const players = [await Client.create(node.url), await Client.create(node.url)]
+  await until('the game', async () => (await (await fetch(`${node.url}/api/v1/games`)).text()).includes('words-beta'))
+  for (const player of players) await player.join(undefined, { game: 'words-beta' })
+  const player = await until('a prompt', () => players.find(it => it.status.choices.length > 0))
+  const { id } = player.status.battle
+  player.choose('ace').catch(() => {})
+  const line = await until('the exception', () => failuresOf(node)[0])
+  assert.deepEqual([line.game, line['room.id']], ['words-beta', id])
+})
+
 test('in production, a boardgame.io move that throws again and again is logged once, with its line', async t => {
   const game = `export default {
     setup: () => ({ barns: {} }),

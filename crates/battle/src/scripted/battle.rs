@@ -14,8 +14,8 @@ use serde_json::Value as Json;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::{
-    BattleSetup, BattleVersion, EndReason, Input, LeaveReason, LogTime, NanoId, Outcome, PerSeat,
-    PlayerId, Seat, Seats, Sides, WallTime,
+    BattleSetup, BattleVersion, EndReason, GameId, Input, LeaveReason, LogTime, NanoId, Outcome,
+    PerSeat, PlayerId, RoomId, Seat, Seats, Sides, WallTime,
 };
 use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
@@ -76,6 +76,9 @@ pub(super) struct ScriptedBattle {
     battle_handle: Mutex<BattleHandle>,
     seed: BattleSeed,
     battle_id: NanoId,
+    /// For the log. The cluster's first game is not named.
+    room: Option<RoomId>,
+    game: Option<GameId>,
     players: Seats<PlayerId>,
     /// The players, as JSON for the rules.
     setup: Box<RawValue>,
@@ -151,6 +154,8 @@ impl ScriptedBattle {
             ),
             seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),
+            room: None,
+            game: None,
             players: setup.player_ids(),
             setup: players,
             rule_set: Box::default(),
@@ -384,6 +389,10 @@ impl Battle for ScriptedBattle {
 
     fn set_time_limit_factor(&mut self, factor: u32) {
         self.cpu_factor = factor;
+    }
+
+    fn set_room(&mut self, room: RoomId, game: Option<GameId>) {
+        (self.room, self.game) = (Some(room), game);
     }
 
     fn set_rule_set(&mut self, rule_set: &RuleSet) {

@@ -136,14 +136,16 @@ impl ScriptedBattle {
     }
 
     pub(super) fn log(&self) -> RulesLog<'_> {
-        RulesLog { bundle: self.pool.bundle(), battle: Some(self.battle_id) }
+        let bundle = self.pool.bundle();
+        let game = self.game.as_ref().map_or(bundle.id.as_str(), |it| it.as_str());
+        RulesLog { bundle, game, room: self.room }
     }
 
     pub(super) fn log_warnings(&self, warnings: Vec<String>) {
-        let game = &self.pool.bundle().id;
+        let game = self.log().game;
         for warning in warnings {
             let warning = loggable_warning(&warning);
-            log_limited!(warn, game; %game, battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
+            log_limited!(warn, game; %game, room.id = self.room.map(tracing::field::display), warning, "the rules probably contain a mistake");
         }
     }
 

@@ -134,7 +134,7 @@ impl ScriptedBattle {
     fn log_refusal(&self, limit: Limit, seat: Seat) {
         log_limited!(
             warn, limit.unit();
-            battle.id = %self.battle_id, seat = seat.index(), limit = limit.max(), unit = limit.unit(),
+            room.id = self.room.map(tracing::field::display), seat = seat.index(), limit = limit.max(), unit = limit.unit(),
             "refused a choice at a player's limit; see the limits in docs/rules.md"
         );
     }
