@@ -138,6 +138,14 @@ test('games are switched all or none, and not by a dry run', async t => {
   assert.match((await command(['deploy', dice, tiles, '--url', url])).text, /^dice: unchanged, .*\ntiles: unchanged, .*\nnothing to change\n$/)
 })
 
+test('a game keeps its name if another had its rules first', async t => {
+  const { url, cli } = await start(t)
+  const beta = game('dice-beta', 1)
+  await cli('deploy', beta)
+  await cli('deploy', writePack('dice', readFileSync(join(beta, 'rules.js'), 'utf8')))
+  for (const id of ['dice-beta', 'dice']) assert.equal((await (await fetch(`${url}/play/api/game?game=${id}`)).json()).name, id)
+})
+
 test('a rollback can be repeated', async t => {
   const { url, cli } = await start(t)
   const [first, second] = [game('dice', 1), game('dice', 2)]

@@ -37,6 +37,14 @@ impl GameRow {
     }
 }
 
+/// Returns what players call a game whose pack has this id. Games with the same rules share a pack, which names only one
+/// of them.
+pub(crate) fn name_of(app: &App, game: &GameId, pack_id: &str) -> String {
+    let is_named = app.cluster.read(|machine, _| machine.has_named_games()).value;
+    let is_of_another = is_named && GameId::of_pack(pack_id) != *game;
+    if is_of_another { game.to_string() } else { pack_id.to_owned() }
+}
+
 /// Like [`Machine::game`], but also finds a retired game, whose ratings and battles remain.
 pub(crate) fn find_even_retired(
     machine: &Machine,

@@ -62,7 +62,12 @@ pub(super) async fn describe(
         TeamFormat::Scripted { .. } => {
             let rules = app.engines.scripted(&pack).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
             let (bundle, info) = (rules.bundle(), rules.info());
-            let mut game = json!({"name": bundle.id, "wire": info.wire, "teams": info.teams});
+            // A pack for the built-in game's clients may succeed one with another id.
+            let name = match info.wire == "battle" {
+                true => bundle.id.clone(),
+                false => games::name_of(&app, &id, &bundle.id),
+            };
+            let mut game = json!({"name": name, "wire": info.wire, "teams": info.teams});
             game["hasAssets"] = bundle.has_assets().into();
             game["hasLook"] = bundle.look.is_some().into();
             game

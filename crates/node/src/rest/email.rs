@@ -109,9 +109,9 @@ pub(super) async fn send_code(
         return Err(ApiError::new(status, NOT_CONFIGURED, "EMAIL_NOT_CONFIGURED").into());
     }
     let asked = super::games::name_in(&parts.uri);
-    let pack = match app.cluster.read(|machine, _| machine.game(asked.as_deref())).value {
+    let game = match app.cluster.read(|machine, _| machine.game(asked.as_deref())).value {
         Err(unknown) if asked.is_some() => return Err(ApiError::from(unknown).into()),
-        game => game.ok().map(|it| it.pack),
+        game => game.ok(),
     };
     if let Some(player) = &player {
         app.service.check_own_account(player.id)?;
@@ -129,7 +129,7 @@ pub(super) async fn send_code(
         _ => error.into(),
     })?;
     let name = player.as_ref().map(|player| &*player.name);
-    let (language, game) = (language::current(), Game::load(&app.engines, pack).await);
+    let (language, game) = (language::current(), Game::load(&app, game).await);
     if let Err(error) = app.mailer.send_code(&game, &email, &code, purpose, name, language).await {
         log_limited!(warn, error; %error, %purpose, "failed to email a verification code");
         return Err(EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT));
