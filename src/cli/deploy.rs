@@ -19,6 +19,7 @@ use super::args::switch;
 const DIR: &str = "DIR";
 const DEFAULT: &str = "DEFAULT";
 const ROLLBACK: &str = "ROLLBACK";
+const ALL: &str = "ALL";
 /// The game of a cluster that has started without a pack.
 const STARTER: &str = "starter";
 
@@ -39,11 +40,13 @@ pub(super) fn command() -> Command {
         "Take every one of these games from the version in its directory back to the one before. Repeating this \
          changes nothing more.",
     );
+    let all = switch(ALL, "all", "Confirm a rollback of several games.").requires(ROLLBACK);
     let about = "Check games, upload what the cluster lacks, and switch all of them or none";
     link::with_link(Command::new("deploy").about(about).args([
         dirs,
         default,
         rollback,
+        all,
         plan::dry_run_flag(),
     ]))
 }
@@ -55,6 +58,12 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
 
 async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
     let mut sources = read(flags)?;
+    // The cluster does not know which games were deployed together.
+    if flags.get_flag(ROLLBACK) && sources.len() > 1 && !flags.get_flag(ALL) {
+        let text = "this would also roll back the games that the last deployment left unchanged: name only those that \
+                    it changed, and pass --all if they are several";
+        return Err(Exit::Usage.because(text));
+    }
     let mut plan = Plan::new(link).await?;
     for source in &mut sources {
         source.adapt(&plan.cluster.engines)?;

@@ -162,6 +162,15 @@ test('a rollback can be repeated', async t => {
   }
 })
 
+test('a rollback of several games needs --all, because one may not have changed', async t => {
+  const { url, cli } = await start(t)
+  await cli('deploy', game('dice', 1), game('tiles', 1))
+  const dirs = [game('dice', 2), game('tiles', 2)]
+  const { games } = await cli('deploy', ...dirs)
+  await assertFails(2, /pass --all/, ['deploy', ...dirs, '--rollback', '--url', url])
+  assert.deepEqual((await cli('deploy', ...dirs, '--rollback', '--all')).games, games.map(it => ({ ...it, from: it.to, to: it.from })))
+})
+
 test('the route exists only with the secret, bounds its requests, and locks out an address that guesses', async t => {
   const DEPLOY_SECRET_PREVIOUS = randomBytes(16).toString('hex')
   const [closed, { url }] = await Promise.all([start(t, { DEPLOY_SECRET: '' }), start(t, { DEPLOY_SECRET_PREVIOUS })])
