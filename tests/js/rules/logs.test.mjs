@@ -5,7 +5,7 @@ import { afterEach, test } from 'node:test'
 
 import { Client, closeClients } from '../npm-client.mjs'
 import { freePorts, temporary } from '../programs.mjs'
-import { devNode, memberSettings, Node, OWN_ENGINE, PATIENT, writeFiles } from '../server.mjs'
+import { devNode, memberSettings, Node, OWN_ENGINE, PATIENT, writeFiles, writePack } from '../server.mjs'
 import { until } from '../wait.mjs'
 import { built, pair, project } from './boardgame-io/projects.mjs'
 
@@ -69,6 +69,30 @@ test('in production, a failed battle is logged with its place, and without the o
   const [{ game, function: name, source, fault }] = failuresOf(node)
   assert.deepEqual([game, name, source, fault], ['words', 'choose', 'rules.js:9', 'RangeError'])
   assert.deepEqual(node.lines('a secret'), [])
+})
+
+test('in production, a warning does not quote what the rules have returned', async t => {
+  const validate = 'validate: ({ words }) => (words.length > 0 ? { answer: words[0] } : undefined),'
+  const node = await serve(t, 'run', writePack('words', rulesWith('choices').replace('end:', `${validate} end:`)))
+  const say = await talk(node)
+  await say('a secret')
+  await until('a refusal', () => say('a guess').then(() => false, error => error.code === 'CHOICE_REFUSED'))
+  await until('the warning', () => node.lines('validate() must return nothing').length > 0)
+  assert.deepEqual(node.lines('a secret'), [])
+})
+
+test('an exception is logged with the id that clients see, and with its game although another has the same rules', async t => {
+  const dir = temporary()
+  for (const id of ['words', 'words-beta']) writePack(id, rulesWith('choices'), dir)
+  const node = await serve(t, 'run', dir)
+  const players = [await Client.create(node.url), await Client.create(node.url)]
+  await until('the game', async () => (await (await fetch(`${node.url}/api/v1/games`)).text()).includes('words-beta'))
+  for (const player of players) await player.join(undefined, { game: 'words-beta' })
+  const player = await until('a prompt', () => players.find(it => it.status.choices.length > 0))
+  const { id } = player.status.battle
+  player.choose('ace').catch(() => {})
+  const line = await until('the exception', () => failuresOf(node)[0])
+  assert.deepEqual([line.game, line['room.id']], ['words-beta', id])
 })
 
 test('in production, a boardgame.io move that throws again and again is logged once, with its line', async t => {
