@@ -4,33 +4,25 @@ use serverv2_battle::engine::TeamFormat;
 use serverv2_battle::engines::Engines;
 use serverv2_machine::PackRef;
 
-use crate::app::{App, games};
-
 /// The name and the address under which Arcadia Eternity's own server sends emails by default.
 const ARCADIA: (&str, &str) = ("阿卡迪亚永恒", "noreply@yuuinih.com");
 
 /// The game for which an email is sent.
 pub(crate) struct Game {
-    /// The id of its pack.
-    pub(super) id: String,
+    /// What players call it.
+    pub(crate) id: String,
     /// Whether Arcadia Eternity's clients can play it.
-    pub(super) has_legacy_clients: bool,
+    pub(crate) has_legacy_clients: bool,
 }
 
 impl Game {
-    /// Describes a game, and loads its pack if necessary.
-    pub(crate) async fn load(app: &App, game: Option<serverv2_machine::Game>) -> Self {
-        let (id, pack) = game.map(|it| (it.id, it.pack)).unzip();
-        let engines = app.engines.clone();
+    /// Describes the game that has this pack, and loads it if necessary.
+    pub(crate) async fn load(engines: &Engines, pack: Option<PackRef>) -> Self {
+        let engines = engines.clone();
         let found = tokio::task::spawn_blocking(move || Self::of(&engines, &pack?)).await;
-        match (found.ok().flatten(), id) {
-            (Some(found), Some(id)) if !found.has_legacy_clients => {
-                Self { id: games::name_of(app, &id, &found.id), has_legacy_clients: false }
-            }
-            (Some(found), _) => found,
-            // Players must be able to log in while the rules are broken.
-            (None, _) => Self { id: "ServerV2".into(), has_legacy_clients: false },
-        }
+        // Players must be able to log in while the rules are broken.
+        let unknown = || Self { id: "ServerV2".into(), has_legacy_clients: false };
+        found.ok().flatten().unwrap_or_else(unknown)
     }
 
     fn of(engines: &Engines, pack: &PackRef) -> Option<Self> {

@@ -129,7 +129,11 @@ pub(super) async fn send_code(
         _ => error.into(),
     })?;
     let name = player.as_ref().map(|player| &*player.name);
-    let (language, game) = (language::current(), Game::load(&app, game).await);
+    let (language, (id, pack)) = (language::current(), game.map(|it| (it.id, it.pack)).unzip());
+    let mut game = Game::load(&app.engines, pack).await;
+    if let Some(id) = id.filter(|_| !game.has_legacy_clients) {
+        game.id = crate::app::games::name_of(&app, &id, &game.id);
+    }
     if let Err(error) = app.mailer.send_code(&game, &email, &code, purpose, name, language).await {
         log_limited!(warn, error; %error, %purpose, "failed to email a verification code");
         return Err(EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT));
