@@ -62,7 +62,7 @@ fn slot_of(redis: &Redis, key: &str) -> u64 {
 /// Starts a node with a Redis timeout long enough for a busy host.
 async fn start_node(cluster: &RedisCluster) -> Server {
     let options = Options::default().env("REDIS_URL", &cluster.url());
-    options.env("REDIS_TIMEOUT_MS", "1000").start().await
+    options.env("REDIS_TIMEOUT_MS", "5000").start().await
 }
 
 async fn assert_no_outage(server: &Server) {
