@@ -160,7 +160,9 @@ impl ResolvedTerms<'_> {
         if settings.has_explicit_grace {
             *clocks.grace = Grace::Server;
         }
-        if clocks.have_limit() { clocks } else { self.leaving_absence_to(clocks) }
+        // A battle that waits ends unrated if its player never returns.
+        let waits = !clocks.have_limit() && self.rule_set.queue().rating.is_none();
+        if waits { self.leaving_absence_to(clocks) } else { clocks }
     }
 
     /// Like [`Self::clocks`], for a persistent room.

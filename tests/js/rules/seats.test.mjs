@@ -43,6 +43,7 @@ const pack = (rules = RULES) =>
     'rulesets/any.toml': `id = "any"\ndefault = true\nrating = "elo"\n${NO_CLOCKS}${OPTIONS}`,
     'rulesets/four.toml': `id = "four"\nseats = 4\nrating = "elo"\n${NO_CLOCKS}`,
     'rulesets/two.toml': `id = "two"\nseats = 2\n${NO_CLOCKS}`,
+    'rulesets/free.toml': `id = "free"\nseats = 2\nrating = "none"\n${NO_CLOCKS}`,
     'rulesets/bots.toml': `id = "bots"\nseats = [3, 5]\nfill_after = 1\n${NO_CLOCKS}`,
     'rulesets/quick.toml': 'id = "quick"\nseats = 3\n[clocks]\nturn = 3\ntimeout = "lose"\n',
     'rulesets/days.toml': `id = "days"\ncorrespondence = true\n[clocks]\nturn = "3d"\n${OPTIONS}`,
@@ -88,6 +89,15 @@ const standings = places => places.map(({ place, result }) => `${place} ${result
 const resultOf = async client => standings((await sees(client, it => it.result)).places)
 /** Returns the seats whose secret is in a value. @param {unknown} value */
 const secretsIn = value => [...new Set(JSON.stringify(value).match(/(?<=secret of )\d/g))].map(Number)
+
+test('without clocks, only an unrated queue keeps the seat of a player who stays away', async () => {
+  for (const [ruleSetId, keepsSeats] of /** @type {const} */ ([['two', false], ['free', true]])) {
+    const players = await connect(2)
+    for (const player of players) await player.join(undefined, { ruleSetId })
+    await sees(players[0], it => it.view && it.players.length === 2)
+    assert.equal(players[0].status.keepsSeats, keepsSeats, ruleSetId)
+  }
+})
 
 test('each of eight seats gets its own secret, and nobody else does', async () => {
   const [watcher, ...players] = await connect(9)
