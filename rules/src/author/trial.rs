@@ -15,10 +15,11 @@ const BATTLES_MAX: u64 = 8;
 const STEPS_MAX: usize = 200;
 const DURATION_MAX: Duration = Duration::from_secs(1);
 
-/// Looks for data that JSON loses, a `validate` that fails for every value, and an `end` that names nobody. Any other
-/// failure only stops its battle, because the sample teams and random moves may be to blame.
+/// Looks for a `start` that always throws, data that JSON loses, a `validate` that fails for every value, and an `end`
+/// that names nobody. Any other failure only stops its battle, because the sample teams and random moves may be to blame.
 pub fn trial(pool: &Arc<Pool>) -> Result<(), RulesError> {
     let Ok(matchups) = Matchups::checked(pool, 0) else { return Ok(()) };
+    check_starts(pool, &matchups)?;
     let until = Instant::now() + DURATION_MAX;
     (0..BATTLES_MAX).take_while(|_| Instant::now() < until).try_for_each(|number| {
         let mut rng = SeededRng::new(0, number);
@@ -32,6 +33,22 @@ pub fn trial_of_start(pool: &Arc<Pool>) -> Result<(), RulesError> {
     let Ok(matchups) = Matchups::checked(pool, 0) else { return Ok(()) };
     let record = opening(pool, &matchups, &mut SeededRng::new(0, 0), 0);
     LocalBattle::replay(pool.clone(), &record).map_or(Ok(()), |(battle, _)| check_sound(&battle))
+}
+
+/// Fails if none of the trial's battles starts, unless the rules need a team and have no sample.
+fn check_starts(pool: &Arc<Pool>, matchups: &Matchups) -> Result<(), RulesError> {
+    let mut outcome = Ok(());
+    if pool.info().teams.is_empty() && !pool.info().teamless {
+        return outcome;
+    }
+    for number in 0..BATTLES_MAX {
+        let record = opening(pool, matchups, &mut SeededRng::new(0, number), number);
+        match LocalBattle::unobserved(pool.clone(), &record) {
+            Err(error @ RulesError::Thrown { .. }) => outcome = Err(error),
+            _ => return Ok(()),
+        }
+    }
+    outcome
 }
 
 fn check_sound(battle: &LocalBattle) -> Result<(), RulesError> {

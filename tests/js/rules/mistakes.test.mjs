@@ -34,9 +34,11 @@ test('a new version is refused for a mistake that could decide a game or reveal 
     ['view: undefined', /`view` must be a function/],
     ['choose(state, seat, word) { state.words.push(word); state.seen = new Set(state.words) }', /a Set at \.seen/],
     ['end: ({ words }) => words.length > 2', /end\(\) must return/],
+    ['start: ({ players }) => ({ words: [], size: players.length })', /TypeError[\s\S]*rules\.js:7/],
     [BROKEN_VALIDATE, /validate\(\) fails for every value[\s\S]*rules\.js:7/],
   ]) await assert.rejects(activate(members), message)
   await activate("validate: (state, seat, word) => word === 'sesame'")
+  await activate('checkTeam: team => (team?.words ? null : "No words"), start: ([{ team }]) => ({ words: team.words })')
   await activate("validate() { throw new Error('Illegal move') }")
 })
 
