@@ -37,4 +37,5 @@ test('the players of a battle chat after its end, and nobody else', async t => {
   }
   const acks = await Promise.all(Array.from({ length: 12 }, () => send(ann)))
   assert.equal(acks.at(-1).details, 'RATE_LIMIT_EXCEEDED')
+  await assert.rejects(Promise.all(Array.from({ length: 20 }, () => ann.sendPostBattleChat('gg'))), { details: 'RATE_LIMIT_EXCEEDED' })
 })

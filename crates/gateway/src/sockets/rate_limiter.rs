@@ -31,8 +31,9 @@ pub const OVERRUN_EVENTS_MAX: u32 = 64;
 /// that.
 const WARN_BELOW: f64 = 0.2;
 
-/// A player's limit on chat after a battle, unless the settings have one. Each text goes to all nodes.
-const CHAT_RATE: EventRate = EventRate { per_second: 1, burst: 10, overruns_max: 10 };
+/// A player's limit on chat after a battle, unless the settings have one. Each text goes to all nodes. A person can
+/// exceed this by hand, so only the socket's own limit disconnects them.
+const CHAT_RATE: EventRate = EventRate { per_second: 1, burst: 10, overruns_max: u32::MAX };
 
 /// A rate limit for events.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -267,6 +268,15 @@ mod tests {
         assert_eq!(at(&[0; 11], 1.0), "........!.x");
         assert_eq!(at(&[500, 1_000], 1.0), "x.", "the same overrun, then one token was refilled");
         assert_eq!(at(&[1_500, 2_000, 2_600], 1.0), "x.#", "the second overrun, and the third");
+    }
+
+    #[test]
+    fn fast_chat_does_not_disconnect() {
+        let subject = RateSubject::Event(player("ann"), Event::SendPostBattleChat);
+        let times: Vec<u64> = (0..240).map(|it| it * 250).collect();
+        assert!(
+            !limiter(subject, CHAT_RATE.burst, CHAT_RATE.overruns_max)(&times, 1.0).contains('#')
+        );
     }
 
     #[test]
