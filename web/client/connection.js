@@ -169,7 +169,8 @@ export class Connection {
       if (SUCCEEDED.includes(answer?.status)) return answer
       // Waiting texts would use up the socket's rate, also in the next battle.
       const isFastChat = name === 'sendPostBattleChat' && answer?.details === 'RATE_LIMIT_EXCEEDED'
-      if (answer && (isFastChat || !TEMPORARY.includes(answer.details))) throw new BattleError(name, answer.code, answer.details, answer.retryAfter)
+      if (answer && (isFastChat || !TEMPORARY.includes(answer.details)))
+        throw new BattleError(name, answer.code, answer.details, answer.retryAfter)
       await pause(RETRY_MS)
     }
     if (isSent && mayRepeat) throw new BattleError(name, 'OUTCOME_UNKNOWN', 'The answer was lost, and another battle has begun.')
