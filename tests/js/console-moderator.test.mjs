@@ -9,7 +9,7 @@ import { closeAll } from './player.mjs'
 import { lettersPack, meet, rest, Writer } from './rules/letters.mjs'
 import { repeat, startServer, writeFiles } from './server.mjs'
 import { startPostgres, startRedis } from './services.mjs'
-import { until } from './wait.mjs'
+import { DEADLINE_MS, until } from './wait.mjs'
 
 const SECRET = 's'.repeat(32)
 
@@ -213,6 +213,7 @@ test('an ended battle keeps its address where reports are disabled', async t => 
 test('the home page of `dev` leads to the workbench, and the API documents ask for the backend’s secret', async t => {
   const { node, stop } = await startGame()
   const page = await browser.newPage()
+  page.setDefaultTimeout(DEADLINE_MS)
   t.after(() => page.close().finally(stop))
   await page.goto(node.url)
   const [workbench] = await Promise.all([page.waitForResponse(`${node.url}/rules/`), page.getByRole('link', { name: 'Workbench' }).click()])
