@@ -38,7 +38,7 @@ pub fn trial_of_start(pool: &Arc<Pool>) -> Result<(), RulesError> {
 /// Fails if none of the trial's battles starts, unless the rules need a team and have no sample.
 fn check_starts(pool: &Arc<Pool>, matchups: &Matchups) -> Result<(), RulesError> {
     let mut outcome = Ok(());
-    if pool.info().teams.is_empty() && !pool.info().teamless {
+    if !pool.info().teamless && pool.info().teams.iter().all(serde_json::Value::is_null) {
         return outcome;
     }
     for number in 0..BATTLES_MAX {
