@@ -83,7 +83,7 @@ test('a correspondence battle sends its start, turns and end, signed with both s
   assert.deepEqual(events.map(({ type }) => type), TYPES)
 
   const players = [{ id: ann.id, externalId: 'user/ä' }, { id: bob.id, externalId: null }]
-  const common = { roomId, ruleSetId: 'days', isCorrespondence: true, players, reference: null }
+  const common = { roomId, game: 'letters', ruleSetId: 'days', isCorrespondence: true, players, reference: null }
   const turn = seat => ({ ...common, player: players[seat], deadline: events[seat + 1].data.deadline })
   const seats = players.map(({ id }) => ({ playerId: id, status: 'played', rating: null }))
   const end = { ...common, winner: players[1], winnerId: bob.id, endedAt: events[3].timestamp, reason: 'said so', isAborted: false, seats, isFinal: true, reportId: events[3].data.reportId }
