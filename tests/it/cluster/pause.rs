@@ -1,9 +1,6 @@
 //! A hung process is marked dead, and rejoins as a new incarnation when it resumes.
 
-use std::net::Ipv4Addr;
-
 use crate::harness::cluster::TestCluster;
-use crate::harness::raw::try_dial;
 use crate::harness::{ClientBuilder, DEADLINE, TestBattle, eventually, guest};
 
 #[tokio::test]
@@ -33,10 +30,6 @@ async fn hang(is_leader: bool) {
     battle.b.attack().await;
 
     cluster.nodes[hanging].unpause();
-    // A node that has hung for over 5 s refuses connections until it hears from the others.
-    let address = cluster.nodes[hanging].address();
-    let accepts = || async { try_dial(address, Ipv4Addr::LOCALHOST, "").await.is_ok() };
-    eventually("the node to accept connections", accepts, |accepts| *accepts).await;
     // A new client can connect even while the node is discovering that it was marked dead.
     let newcomer = ClientBuilder::player(&cluster.nodes[hanging], &newcomer).open().await;
     newcomer.settle().await;

@@ -10,7 +10,7 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-use super::{DEADLINE, Server};
+use super::{DEADLINE, Server, eventually};
 
 const READ_BUFFER_BYTES: usize = 4 * 1024;
 
@@ -29,9 +29,11 @@ pub(crate) async fn dial_for(
     query: &str,
     client: Option<&str>,
 ) -> Stream {
-    let opening = Box::pin(try_dial_for(server, from, query, client));
-    let opening = tokio::time::timeout(DEADLINE, opening).await;
-    opening.expect("a websocket opens in time").expect("the server accepts a websocket")
+    let open = || Box::pin(try_dial_for(server, from, query, client));
+    // A node that has not heard from a majority for 5 s asks its clients to try again.
+    let is_final =
+        |it: &Result<_, Error>| !matches!(it, Err(Error::Http(to)) if to.status() == 503);
+    eventually("a websocket", open, is_final).await.expect("the server accepts a websocket")
 }
 
 /// Like [`dial`], for a server that may be down or may refuse connections.
