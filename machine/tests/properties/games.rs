@@ -62,7 +62,8 @@ impl GameModel {
             }
             self.battles.insert(*room, game);
             for seat in &setup.players {
-                self.ratings.entry(seat.player).or_default();
+                let known = || RatingsView::new(records).for_player(seat.player);
+                self.ratings.entry(seat.player).or_insert_with(known);
             }
         }
         for room in machine.rooms() {
