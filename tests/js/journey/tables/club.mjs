@@ -56,9 +56,11 @@ export class Battle {
   mayBeForgotten = false
 
   /** @param {Club} club @param {string} id @param {Person[]} players @param {Lobby} lobby */
-  constructor(club, id, players, { origin, game, ruleSetId, stake = 1, isRated, isListed }) {
+  constructor(club, id, players, { origin, game, ruleSetId, stake = 1, isRated, isListed, previous }) {
     Object.assign(this, { club, id, players, origin, game, ruleSetId, stake, isRated, isListed, movedOn: club.today }, RULE_SETS[ruleSetId])
     this.pack = packName(game, club.mode, club.versions[game])
+    // A rematch has the default options of a new version.
+    if (origin === 'rematch' && previous.pack !== this.pack) this.stake = 1
     this.words = players.map(() => [])
     /** A live battle starts once these players have connected. */
     this.awaited = players.filter(it => this.isLive && !isBot(it.id) && !isOnline(it))
