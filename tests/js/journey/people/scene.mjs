@@ -28,6 +28,8 @@ export class Scene {
   people = new Map()
   /** Findings of the current step. @type {Finding[]} */
   findings = []
+  /** The game that the people choose, of the two that the site offers. */
+  game = ''
   #number = (scenes += 1)
 
   /** @param {import('../site.mjs').Site} site @param {import('playwright-core').Browser} browser */
@@ -39,7 +41,7 @@ export class Scene {
   async person(role) {
     if (!this.people.has(role)) {
       const [url, name] = [this.site.url(Object.keys(PEOPLE).indexOf(role) + 1), `${role}${this.#number}`]
-      const device = await (PEOPLE[role] ? Visitor.create(this.browser, url, name, PEOPLE[role]) : Program.create(url, name))
+      const device = await (PEOPLE[role] ? Visitor.create(this.browser, url, name, PEOPLE[role], this.game) : Program.create(url, name))
       this.people.set(role, { role, name, device, expected: {} })
       await device.open()
       await loaded(device)
@@ -104,8 +106,10 @@ const expel = (path, body) => present(async (person, scene) => {
 /** @type {Record<string, Action>} */
 export const ACTIONS = {
   /** Chooses the number of seats. Only a journey's first step does so. */
-  seats: async ({ site }, seats) => {
-    await site.activate(`bids${seats}`)
+  seats: async (scene, seats) => {
+    const { site } = scene
+    scene.game = `bids${seats}`
+    await site.activate(scene.game)
     await until(`the pack for ${seats}`, async () => (await Promise.all([1, 2, 3].map(node => site.get('/rulesets', node)))).every(sets => (sets.find(it => it.id === 'calm').seats?.max ?? 2) === Number(seats)))
   },
   find: button('Find an opponent'),

@@ -46,9 +46,9 @@ export class Visitor {
   tabs = []
   #debugger
 
-  /** @param {import('playwright-core').Browser} browser @param {string} url @param {string} name @param {object} viewport */
-  static async create(browser, url, name, viewport) {
-    const visitor = Object.assign(new Visitor(), { browser, url, name, errors: [], contexts: [] })
+  /** @param {import('playwright-core').Browser} browser @param {string} url @param {string} name @param {object} viewport @param {string} game */
+  static async create(browser, url, name, viewport, game) {
+    const visitor = Object.assign(new Visitor(), { browser, url, name, game, errors: [], contexts: [] })
     await visitor.#addDevice({ viewport })
     return visitor
   }
@@ -93,7 +93,7 @@ export class Visitor {
   /** @param {string} [link] It may name another node, for which the browser would have other storage. */
   async open(link) {
     this.tabs.push(await this.context.newPage())
-    await this.tab.goto(`${this.url}/play/${link ? new URL(link).search : ''}`)
+    await this.tab.goto(`${this.url}/play/${link ? new URL(link).search : `?game=${this.game}`}`)
   }
 
   /** Copies the tab with its `sessionStorage`, as browsers do. */
