@@ -8,7 +8,7 @@ set -euo pipefail
 to=$(mkdir -p "$1" && cd "$1" && pwd)
 cd "$(dirname "$0")/../.."
 rm -rf "${to:?}"/*
-tar --exclude=node_modules --exclude=.venv --exclude=target -c Cargo.toml Cargo.lock rust-toolchain.toml \
+tar --exclude=node_modules --exclude=.venv --exclude=target -c Cargo.toml Cargo.lock rust-toolchain.toml LICENSE packaging \
     src crates generator machine platform raft storage rules examples chaos tests web docs/protocol/asyncapi.json | tar -x -C "$to"
 bash tests/setup/variant.sh "$to" planted
 cd "$to"
