@@ -14,8 +14,9 @@ use crate::record::LifecycleEvent;
 
 /// Value of the commands' `--timeout` flag.
 const COMMAND_SECONDS: &str = "20";
-/// Timeout for the command's process to exit.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for the command's process to exit. `deploy` first plays a few battles, which `--timeout` does not limit: an
+/// unoptimised build needs half a minute for Showdown beside the workload.
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(3);
 /// How long a command is retried. A new node has to start listening first, and a link may be blocked.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Error codes that are retryable. A change that was already made counts as a success.

@@ -10,8 +10,8 @@ use crate::record::Call;
 
 /// Id under which the history records this client's operations.
 const ACTOR: u32 = 600;
-/// Timeout for activating a pack, which must first be stored on several nodes.
-const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a failed deployment is repeated. Each attempt may have to check, store and load the pack.
+const ACTIVATION_TIMEOUT: Duration = Duration::from_mins(3);
 /// Timeout for a battle of the new game, whose players may first have to finish one of the old game.
 const BATTLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of matched players after which the new game counts as being played.
