@@ -72,6 +72,7 @@ export async function startPeople() {
       for (const { roomId } of truth.battles) battles.add(roomId)
       const found = [...scene.findings]
       for (const person of [...scene.people.values()].filter(it => it.device.isThere)) {
+        if (await person.device.leaveDeadInvitation?.()) person.expected = person.isBanned ? { reason: person.expected.reason } : {}
         found.push(...(await disagreements(person, truth)))
         const { name, link, text } = await person.device.screen()
         // While it connects, a page still shows the room that it was in.

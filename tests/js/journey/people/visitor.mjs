@@ -96,6 +96,13 @@ export class Visitor {
     await this.tab.goto(`${this.url}/play/${link ? new URL(link).search : `?game=${this.game}`}`)
   }
 
+  /** An invitation that is gone names no game, so the page says so and lists all. Chooses one there, and returns whether it did. */
+  async leaveDeadInvitation() {
+    const link = this.tab.locator(`#catalogue a[href*="game=${this.game}"]`)
+    if (!(await link.isVisible()) || !(await this.screen()).text.includes('no longer valid')) return false
+    return await link.click({ timeout: CLICK_MS }).then(() => true, () => false)
+  }
+
   /** Copies the tab with its `sessionStorage`, as browsers do. */
   async duplicate() {
     const [copy] = await Promise.all([this.context.waitForEvent('page'), this.tab.evaluate(() => void window.open(location.href))])
