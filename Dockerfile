@@ -27,6 +27,7 @@ COPY chaos/no-criterion chaos/no-criterion/
 COPY tests/source/Cargo.toml tests/source/
 COPY crates/base/Cargo.toml crates/base/
 COPY crates/battle/Cargo.toml crates/battle/
+COPY crates/boardgame/Cargo.toml crates/boardgame/
 COPY crates/config/Cargo.toml crates/config/
 COPY crates/gateway/Cargo.toml crates/gateway/
 COPY platform/Cargo.toml platform/

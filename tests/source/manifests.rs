@@ -8,10 +8,11 @@ use std::process::Command;
 use crate::{read, root};
 
 /// The workspace's crates, with their source directories. The simulation also compiles `raft/src`.
-const CRATES: [(&str, &[&str]); 16] = [
+const CRATES: [(&str, &[&str]); 17] = [
     (".", &["src", "tests"]),
     ("crates/base", &["crates/base/src"]),
     ("crates/battle", &["crates/battle/src"]),
+    ("crates/boardgame", &["crates/boardgame/src"]),
     ("crates/config", &["crates/config/src"]),
     ("crates/gateway", &["crates/gateway/src"]),
     ("crates/node", &["crates/node/src"]),

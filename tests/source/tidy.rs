@@ -177,8 +177,9 @@ fn only_code_for_two_players_names_a_seat() {
 fn every_route_has_an_openapi_description() {
     // Documented routes are added with `.routes(routes!(…))`. These are exempt: the API documents themselves, the
     // responses of a starting node at some of the same paths, the control socket, the route of `serverv2 deploy`,
-    // and the web pages with the routes that they call.
+    // boardgame.io's lobby, and the web pages with the routes that they call.
     let exempt = [
+        "crates/boardgame/src/lobby.rs",
         "crates/node/src/rest/docs.rs",
         "crates/node/src/rest/starting.rs",
         "crates/node/src/control/routes.rs",

@@ -78,6 +78,8 @@ pub struct AuthSettings {
     pub backend_secrets: [Option<Secret>; 2],
     /// The current and the previous secret with which `serverv2 deploy` deploys games.
     pub deploy_secrets: [Option<Secret>; 2],
+    /// The secret that boardgame.io's lobby routes require.
+    pub api_secret: Option<Secret>,
     /// Time without a visit after which a guest is deleted, in milliseconds; `None` to keep all guests.
     pub guest_expiry_ms: Option<u64>,
     /// Email addresses of admins, in lower case.
@@ -88,6 +90,8 @@ pub struct AuthSettings {
     pub rate_email: u32,
     /// Rate limit for `/cluster/assign`, in requests per client per minute. 0 means no limit.
     pub rate_assign: u32,
+    /// Rate limit for new boardgame.io matches, per client per minute. 0 means no limit.
+    pub rate_matches: u32,
     /// Whether the operator set `rate_auth`. It then applies alone, without the limits on new guests and per player.
     pub has_explicit_rate_auth: bool,
     /// Whether the operator set `rate_email`. It then applies alone, without the limit per player.

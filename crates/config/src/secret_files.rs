@@ -67,6 +67,7 @@ pub const SECRET_FILES: &[SecretFile] = &[
         "DEPLOY_SECRET_PREVIOUS_FILE",
         "deploy-secret-previous-file",
     ),
+    file_variant("API_SECRET", "API_SECRET_FILE", "api-secret-file"),
     file_variant("DATABASE_URL", "DATABASE_URL_FILE", "database-url-file"),
     file_variant("SUPABASE_DB_URL", "SUPABASE_DB_URL_FILE", "supabase-db-url-file"),
     file_variant("REDIS_URL", "REDIS_URL_FILE", "redis-url-file"),

@@ -261,6 +261,9 @@ const CORE: &[Setting] = &[
     row("RATE_LIMIT_ASSIGN", "rate-limit-assign", AUTH, ByMode { dev: "0", run: "1500" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_assign = n as u32),
         "Rate limit per client IP address for /api/v1/cluster/assign."),
+    row("RATE_LIMIT_MATCHES", "rate-limit-matches", AUTH, ByMode { dev: "0", run: "60" },
+        number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_matches = n as u32),
+        "Rate limit per client IP address for new boardgame.io matches."),
     row("TRUST_PROXY", "trust-proxy", AUTH, Unset("none"),
         list("IP addresses and networks like 10.0.0.0/8", |s, v| {
             networks(v).map(|v| s.auth.trusted_proxies.networks = v)

@@ -8,6 +8,7 @@ mod asyncapi;
 mod battle;
 mod chat;
 mod connect;
+mod engine_io3;
 #[cfg(test)]
 mod fuzz;
 pub mod heartbeat;
@@ -23,6 +24,7 @@ mod settings;
 mod state;
 mod transport;
 mod upgrade;
+pub mod visitors;
 
 use std::sync::{Arc, OnceLock};
 
@@ -43,6 +45,7 @@ use self::arguments::{Arguments, BadArguments, arguments};
 use self::heartbeat::Heartbeat;
 use self::inbox::{InboundEvent, RawEvent};
 pub use self::settings::GatewaySettings;
+use self::visitors::Namespaces;
 use crate::announce::Announcer;
 use crate::health::guests::RecentGuests;
 use crate::sockets::counters::SocketCounters;
@@ -61,6 +64,7 @@ pub struct Gateway {
     socket_permits: Arc<Semaphore>,
     disconnector: Disconnector,
     heartbeat: Arc<Heartbeat>,
+    namespaces: Arc<Namespaces>,
     /// Counters for received events and disconnects.
     pub counters: Arc<SocketCounters>,
     /// The kinds of guests that have connected.
@@ -94,6 +98,7 @@ impl Gateway {
         Arc::new(Self {
             service,
             socket_permits: Arc::new(Semaphore::new(settings.sockets_max)),
+            namespaces: Arc::new(Namespaces::new(&settings, &disconnector, &counters)),
             settings,
             disconnector,
             heartbeat,

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use serverv2_battle::engines::Engines;
+use serverv2_boardgame::Boardgames;
 use serverv2_config::Settings;
 use serverv2_gateway::announce::Announcer;
 use serverv2_gateway::health::{
@@ -60,6 +61,8 @@ pub struct Components {
     pub service: Arc<Service>,
     /// The Socket.IO gateway.
     pub gateway: Arc<Gateway>,
+    /// The games that are served by boardgame.io's protocol.
+    pub boardgames: Arc<Boardgames>,
     /// Whether this node is ready for traffic.
     pub readiness: Arc<LocalReadiness>,
     /// The open connections of this process.

@@ -9,6 +9,7 @@ mod link;
 mod look;
 pub mod packages;
 pub(crate) mod play;
+pub(crate) mod site;
 mod transfer;
 mod web;
 pub mod workbench;

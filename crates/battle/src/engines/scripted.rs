@@ -49,11 +49,14 @@ impl Engines {
         loaded.or_else(|| Some(self.local(pack)?.bundle))
     }
 
+    /// Like [`Self::bundle`], but also reads one from the Raft log, without loading its rules. Blocks.
+    pub fn read_bundle(&self, pack: &PackRef) -> Option<Arc<Bundle>> {
+        let stored = || stored::decode(|part| self.fetch.get()?(pack, part)).map(Arc::new);
+        self.bundle(pack).or_else(stored)
+    }
+
     pub(super) fn load_stored(&self, pack: &PackRef) -> Option<Arc<ScriptedEngine>> {
-        let bundle = match self.local(pack) {
-            Some(local) => local.bundle,
-            None => Arc::new(stored::decode(|part| self.fetch.get()?(pack, part))?),
-        };
+        let bundle = self.read_bundle(pack)?;
         if scripted::reference(&bundle) != *pack {
             warn!(%pack, "the rules stored in the Raft log do not match their pack reference");
             return None;

@@ -88,4 +88,14 @@ pub(super) const ROWS: &[Setting] = &[
             "A second secret that those commands may send, for rotating DEPLOY_SECRET.")
             .shared(|s| revealed(s.auth.deploy_secrets[1].as_ref()))
     },
+    Setting {
+        secret: true,
+        ..row("API_SECRET", "api-secret", BACKEND, Unset("none"),
+            secret("any text", |s, v| {
+                s.auth.api_secret = Some(Secret::new(v));
+                Some(())
+            }),
+            "Value of the header `api-secret` that boardgame.io's lobby routes then require.")
+            .shared(|s| revealed(s.auth.api_secret.as_ref()))
+    },
 ];

@@ -115,6 +115,7 @@ fn meaning(mut settings: Settings) -> String {
         &auth.backend_secrets[1],
         &auth.deploy_secrets[0],
         &auth.deploy_secrets[1],
+        &auth.api_secret,
         &webhooks.url,
         &webhooks.secret,
         &webhooks.previous_secret,

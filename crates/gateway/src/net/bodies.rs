@@ -25,7 +25,7 @@ impl Connection {
     }
 
     /// Counts what has been read of a request's body, until the body is dropped.
-    pub(crate) fn count_request(&self, body: Body) -> Body {
+    pub fn count_request(&self, body: Body) -> Body {
         let account = self.new_account();
         Body::new(body.map_frame(move |frame| {
             account.add(frame.data_ref().map_or(0, Bytes::len));

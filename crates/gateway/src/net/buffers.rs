@@ -186,6 +186,12 @@ impl Drop for Account {
 /// Bytes that count until this is dropped.
 pub(crate) struct Held(Arc<Account>, usize);
 
+impl Held {
+    pub(crate) fn bytes(&self) -> usize {
+        self.1
+    }
+}
+
 impl Drop for Held {
     fn drop(&mut self) {
         self.0.remove(self.1);

@@ -29,7 +29,7 @@ use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::{HandshakeAuth, HandshakeError, unavailable_error};
 
 /// Rate limit cost of a handshake for its IP address, in events. A handshake causes two Raft log entries.
-const HANDSHAKE_TOKENS: f64 = 5.0;
+pub(super) const HANDSHAKE_TOKENS: f64 = 5.0;
 
 /// A socket that has been admitted but whose connection is not yet confirmed.
 struct AdmittedSocket {
@@ -157,7 +157,7 @@ impl Gateway {
         };
         let (rate, rate_limiter) = (self.settings.event_rate, self.rate_limiter.clone());
         let (inlet, inbox) =
-            InboxSender::new(rate, rate_limiter, account.id, address, origin.traffic);
+            InboxSender::new(rate, rate_limiter, Some(account.id), address, origin.traffic);
         let mut session = SessionKey { player: account.id, session };
         if is_extended
             && takes_over

@@ -40,7 +40,7 @@ pub const BYTES_PER_TOKEN: usize = 128 * 1024;
 pub const UNHANDLED_PER_TOKEN: u32 = 10;
 
 /// The raw text of an event, `["name", argument…]`.
-pub(crate) struct RawEvent(pub(super) Value);
+pub struct RawEvent(pub(super) Value);
 
 impl From<String> for RawEvent {
     fn from(text: String) -> Self {
@@ -50,11 +50,12 @@ impl From<String> for RawEvent {
 
 impl RawEvent {
     /// Returns the event's rate limit cost.
-    fn tokens(&self) -> f64 {
+    pub(super) fn tokens(&self) -> f64 {
         self.text().len().div_ceil(BYTES_PER_TOKEN).max(1) as f64
     }
 
-    pub(super) fn text(&self) -> &str {
+    /// Returns the text.
+    pub fn text(&self) -> &str {
         match &self.0 {
             Value::Str(text, _) => text.as_str(),
             // The parser's limit rejects binary packets before they get here.
@@ -91,64 +92,62 @@ impl InboundEvent {
 
 /// The sending half of an inbox, used by the event handlers. It must not hold a reference to the library's socket,
 /// which would create a reference cycle.
-pub(crate) struct InboxSender {
-    queue: Arc<InboxQueue>,
+pub(crate) struct InboxSender<T = InboundEvent> {
+    queue: Arc<InboxQueue<T>>,
     limiter: Mutex<RateLimiter>,
     /// The rate limiters of the socket's player and IP address, if they have limits.
     shared_limiters: Vec<SharedRateLimiter>,
     /// Provides the limiters for events that have their own limit.
     rate_limiter: Arc<RateLimiters>,
-    player: PlayerId,
+    player: Option<PlayerId>,
     pub(super) traffic: Arc<Traffic>,
     /// Cancelled when the connection closes.
     pub(crate) closed: CancellationToken,
 }
 
 /// The queue shared by both halves. It frees its buffer when empty, because most sockets are idle most of the time.
-#[derive(Default)]
-struct InboxQueue {
-    state: Mutex<InboxState>,
+struct InboxQueue<T> {
+    state: Mutex<InboxState<T>>,
     changed: Notify,
 }
 
-#[derive(Default)]
-struct InboxState {
-    events: VecDeque<(InboundEvent, Held)>,
+struct InboxState<T> {
+    events: VecDeque<(T, Held)>,
     /// Whether either half has been dropped.
     is_closed: bool,
 }
 
 /// The receiving half of an inbox.
-pub(crate) struct Inbox(Arc<InboxQueue>);
+pub(crate) struct Inbox<T = InboundEvent>(Arc<InboxQueue<T>>);
 
-impl InboxQueue {
+impl<T> InboxQueue<T> {
     fn close(&self) {
         self.state.lock().is_closed = true;
         self.changed.notify_one();
     }
 
     /// No later event is queued, because it would be handled although an earlier one was not.
-    fn close_and_take(&self) -> VecDeque<(InboundEvent, Held)> {
+    fn close_and_take(&self) -> VecDeque<(T, Held)> {
         self.close();
         std::mem::take(&mut self.state.lock().events)
     }
 }
 
-impl Drop for InboxSender {
+impl<T> Drop for InboxSender<T> {
     fn drop(&mut self) {
         self.queue.close();
     }
 }
 
-impl Drop for Inbox {
+impl<T> Drop for Inbox<T> {
     fn drop(&mut self) {
         self.0.close();
     }
 }
 
-impl Inbox {
+impl<T> Inbox<T> {
     /// Returns the next event, or `None` once the inbox is closed and empty. This method is cancel safe.
-    pub(crate) async fn recv(&mut self) -> Option<InboundEvent> {
+    pub(crate) async fn recv(&mut self) -> Option<T> {
         loop {
             {
                 let mut state = self.0.state.lock();
@@ -169,41 +168,42 @@ impl Inbox {
 }
 
 /// The result of offering an event to the inbox.
-pub(crate) enum Admission {
+pub(crate) enum Admission<T = InboundEvent> {
     /// The event was queued.
     Queued,
     /// The event exceeds the rate limit and must be rejected.
-    Rejected(InboundEvent),
+    Rejected(T),
     /// The client keeps exceeding its limits and must be disconnected.
     Flood,
 }
 
-impl InboxSender {
+impl<T: Send + 'static> InboxSender<T> {
     /// Creates both halves of an inbox.
     pub(crate) fn new(
         rate: EventRate,
         rate_limiter: Arc<RateLimiters>,
-        player: PlayerId,
+        player: Option<PlayerId>,
         address: Option<IpAddr>,
         traffic: Arc<Traffic>,
-    ) -> (Self, Inbox) {
-        let queue = Arc::<InboxQueue>::default();
+    ) -> (Self, Inbox<T>) {
+        let state = Mutex::new(InboxState { events: VecDeque::new(), is_closed: false });
+        let queue = Arc::new(InboxQueue { state, changed: Notify::new() });
         let weak = Arc::downgrade(&queue);
         traffic.account.on_eviction(move || {
             // Dropped without the lock, because an event may hold the last reference to the sending half.
             drop(weak.upgrade().map(|it| it.close_and_take()));
         });
-        let limiter =
-            Mutex::new(RateLimiter::new(RateSubject::Socket(player), rate, Instant::now()));
+        let subject = player.map_or(RateSubject::Visitor, RateSubject::Socket);
+        let limiter = Mutex::new(RateLimiter::new(subject, rate, Instant::now()));
         let limit_keys =
-            [RateSubject::Player(player)].into_iter().chain(address.map(RateSubject::Address));
+            player.map(RateSubject::Player).into_iter().chain(address.map(RateSubject::Address));
         let shared_limiters = limit_keys.filter_map(|key| rate_limiter.shared(key)).collect();
         let (inbox, closed) = (Inbox(queue.clone()), CancellationToken::new());
         (Self { queue, limiter, shared_limiters, rate_limiter, player, traffic, closed }, inbox)
     }
 
     /// Charges each rate limiter in turn. An event that one limiter rejects is not charged to the later ones.
-    fn charge(
+    pub(super) fn charge(
         &self,
         event: Option<Event>,
         tokens: f64,
@@ -211,7 +211,7 @@ impl InboxSender {
     ) -> RateDecision {
         let now = Instant::now();
         let event_limiter = event
-            .and_then(|event| self.rate_limiter.shared(RateSubject::Event(self.player, event)));
+            .and_then(|event| self.rate_limiter.shared(RateSubject::Event(self.player?, event)));
         let shared_limiters =
             event_limiter.iter().chain(&self.shared_limiters).map(|limiter| &**limiter);
         for limiter in [&self.limiter].into_iter().chain(shared_limiters) {
@@ -225,6 +225,25 @@ impl InboxSender {
         RateDecision::Allowed
     }
 
+    /// Queues an event of this length, whatever the rate limits say.
+    pub(super) fn push(&self, event: T, length: usize) -> Admission<T> {
+        let held = self.traffic.account.hold(length);
+        let mut state = self.queue.state.lock();
+        if state.is_closed {
+            return Admission::Rejected(event);
+        }
+        let bytes: usize = state.events.iter().map(|(_, held)| held.bytes()).sum();
+        if state.events.len() >= INBOX_MAX || bytes > INBOX_BYTES_MAX {
+            return Admission::Flood;
+        }
+        state.events.push_back((event, held));
+        drop(state);
+        self.queue.changed.notify_one();
+        Admission::Queued
+    }
+}
+
+impl InboxSender {
     /// Charges the rate limiters for an event that is not handled. Returns `false` if the socket must be disconnected
     /// for flooding.
     pub(crate) fn charge_unhandled(&self, raw: &RawEvent, warn: impl Fn(RateLimitWarning)) -> bool {
@@ -240,19 +259,8 @@ impl InboxSender {
     ) -> Admission {
         match self.charge(Some(inbound.event), inbound.raw.tokens(), warn) {
             RateDecision::Allowed | RateDecision::Warned(_) => {
-                let held = self.traffic.account.hold(inbound.text().len());
-                let mut state = self.queue.state.lock();
-                if state.is_closed {
-                    return Admission::Rejected(inbound);
-                }
-                let bytes: usize = state.events.iter().map(|(it, _)| it.text().len()).sum();
-                if state.events.len() >= INBOX_MAX || bytes > INBOX_BYTES_MAX {
-                    return Admission::Flood;
-                }
-                state.events.push_back((inbound, held));
-                drop(state);
-                self.queue.changed.notify_one();
-                Admission::Queued
+                let length = inbound.text().len();
+                self.push(inbound, length)
             }
             RateDecision::Rejected => Admission::Rejected(inbound),
             RateDecision::Flood => Admission::Flood,

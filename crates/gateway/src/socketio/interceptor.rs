@@ -9,6 +9,7 @@
 //! * A polling session has no connection of its own that counts towards the connection limit, so polling sessions are
 //!   limited here.
 //! * Each session's reads and writes are reported to its [`Traffic`].
+//! * The sessions of [visitors](super::visitors) go to a second instance of the library.
 
 use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
@@ -17,7 +18,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
-use axum::http::header::CONTENT_TYPE;
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -33,11 +34,13 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body
 use tower::{Service, ServiceExt};
 use tracing::debug;
 
-use super::GatewaySettings;
 use super::admission::Origin;
+use super::engine_io3::SEPARATOR;
 use super::replay_stream::ReplayStream;
 use super::transport::retry_later;
 use super::upgrade::{SessionUpgrade, Upgrades, WebSocketGuard, await_upgrade};
+use super::visitors::{Namespaces, names_player};
+use super::{Gateway, engine_io3};
 use crate::net::{Connection, client};
 use crate::sockets::disconnector::Disconnector;
 use crate::sockets::traffic::Traffic;
@@ -50,20 +53,26 @@ const PING_TIMEOUT: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: usize = 4_096;
 /// Header with the id of a new polling session, from which a load balancer learns the session's node.
 const SESSION_HEADER: &str = "x-engine-io-sid";
-/// Separator of the packets in a polling request.
-const SEPARATOR: u8 = 0x1e;
 /// Engine.IO packets.
 const PONG: &str = "3";
 const NOOP: &str = "6";
 
+/// The instances of the library.
+pub(super) struct Frontends {
+    players: TransportFrontend,
+    visitors: TransportFrontend,
+    namespaces: Arc<Namespaces>,
+}
+
 /// The Socket.IO library's service, with the state needed to intercept its requests.
-pub(super) struct TransportFrontend {
+struct TransportFrontend {
     library: SocketIoService<Router>,
     upgrades: Arc<Upgrades>,
     disconnector: Disconnector,
     /// Limits the number of sessions that start with polling.
     polling_permits: Arc<Semaphore>,
     proxies: TrustedProxies,
+    payload_bytes_max: usize,
 }
 
 /// Resources of one polling session, held until the library drops the session's initial request.
@@ -80,8 +89,8 @@ struct OpenPacket {
 
 /// Middleware that handles requests to `/socket.io/` and passes all others on.
 pub(super) async fn serve(
-    State(frontend): State<Arc<TransportFrontend>>,
-    request: Request,
+    State(frontends): State<Arc<Frontends>>,
+    mut request: Request,
     next: Next,
 ) -> Response {
     let rest = request.uri().path().strip_prefix("/socket.io");
@@ -95,30 +104,52 @@ pub(super) async fn serve(
     let (protocol, transport) = (word("EIO="), word("transport="));
     let sid = parameter("sid=").map(str::to_owned);
     let is_id = |sid: &String| sid.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
-    match (transport, sid, request.method()) {
+    let Frontends { players, visitors, namespaces } = &*frontends;
+    let is_version_3 = protocol == "3";
+    if is_version_3 && !namespaces.takes_engine_io_3() {
+        return error(r#"{"code":"5","message":"Unsupported protocol version"}"#);
+    }
+    let is_visitor = match &sid {
+        Some(sid) => visitors.upgrades.has_session(sid),
+        None => is_version_3 || (namespaces.has_any() && !names_player(query)),
+    };
+    let frontend = if is_visitor { visitors } else { players };
+    let is_known = is_version_3 || protocol == "4";
+    let (is_websocket, is_polling) = (transport == "websocket", transport == "polling");
+    if is_version_3 && sid.is_some() {
+        engine_io3::disguise(request.uri_mut());
+    }
+    match (sid, request.method()) {
         // The library rejects these with its own error.
-        _ if protocol != "4" => frontend.call_library(request).await,
-        (_, Some(sid), _) if !is_id(&sid) => frontend.call_library(request).await,
-        ("websocket", None, _) => frontend.open_websocket(request),
-        ("websocket", Some(sid), _) => frontend.try_websocket(request, sid).await,
-        ("polling", None, &Method::GET) => frontend.open_polling(request).await,
-        ("polling", Some(sid), &Method::GET) => frontend.poll(request, sid).await,
-        ("polling", Some(sid), &Method::POST) => frontend.post(request, &sid).await,
+        _ if !is_known || !(is_websocket || is_polling) => frontend.call_library(request).await,
+        (Some(sid), _) if !is_id(&sid) => frontend.call_library(request).await,
+        (None, _) if is_websocket => frontend.open_websocket(request, is_version_3),
+        (Some(sid), _) if is_websocket => frontend.try_websocket(request, sid).await,
+        (None, &Method::GET) => frontend.open_polling(request, is_version_3).await,
+        (Some(sid), &Method::GET) => frontend.poll(request, sid, is_version_3).await,
+        (Some(sid), &Method::POST) => frontend.post(request, &sid, is_version_3).await,
         _ => frontend.call_library(request).await,
     }
 }
 
-impl TransportFrontend {
-    pub(super) fn new(
-        library: SocketIoService<Router>,
-        disconnector: Disconnector,
-        settings: &GatewaySettings,
-    ) -> Arc<Self> {
+impl Frontends {
+    pub(super) fn new(library: SocketIoService<Router>, gateway: &Gateway) -> Arc<Self> {
+        let Gateway { settings, disconnector, namespaces, .. } = gateway;
         let polling_permits = Arc::new(Semaphore::new(settings.sockets_max));
-        let proxies = settings.trusted_proxies.clone();
-        Arc::new(Self { library, upgrades: Arc::default(), disconnector, polling_permits, proxies })
+        let [players, visitors] =
+            [library, namespaces.library.clone()].map(|library| TransportFrontend {
+                library,
+                upgrades: Arc::default(),
+                disconnector: disconnector.clone(),
+                polling_permits: polling_permits.clone(),
+                proxies: settings.trusted_proxies.clone(),
+                payload_bytes_max: settings.payload_bytes_max,
+            });
+        Arc::new(Self { players, visitors, namespaces: namespaces.clone() })
     }
+}
 
+impl TransportFrontend {
     /// Prepares the initial request of a session.
     fn initial_request(&self, request: Request, traffic: Arc<Traffic>) -> Request {
         let (mut parts, body) = request.into_parts();
@@ -143,7 +174,7 @@ impl TransportFrontend {
         }
     }
 
-    async fn open_polling(&self, request: Request) -> Response {
+    async fn open_polling(&self, request: Request, is_version_3: bool) -> Response {
         let Ok(permit) = self.polling_permits.clone().try_acquire_owned() else {
             return retry_later();
         };
@@ -153,7 +184,7 @@ impl TransportFrontend {
         request.extensions_mut().insert(session.clone());
         let (mut parts, body) = self.call_library(request).await.into_parts();
         let Ok(body) = to_bytes(body, RESPONSE_BYTES_MAX).await else { return bad_request() };
-        let opened = body.strip_prefix(b"0").map(serde_json::from_slice::<OpenPacket>);
+        let opened = memchr::memchr(b'{', &body).map(|at| serde_json::from_slice(&body[at..]));
         if let Some(Ok(OpenPacket { sid })) = opened {
             session
                 .upgrade
@@ -165,14 +196,14 @@ impl TransportFrontend {
             }
             // Only the ping can be pending, because the client does not know its session id yet.
             let ping = timeout(PING_TIMEOUT, self.send_as_client(&sid, Method::GET, ""));
-            if ping.await.is_ok() {
+            if !is_version_3 && ping.await.is_ok() {
                 self.send_as_client(&sid, Method::POST, PONG).await;
             }
         }
         Response::from_parts(parts, Body::from(body))
     }
 
-    async fn poll(&self, request: Request, sid: String) -> Response {
+    async fn poll(&self, request: Request, sid: String, is_version_3: bool) -> Response {
         let upgrade = self.upgrades.get_or_create(&sid);
         upgrade.traffic.get().inspect(|traffic| traffic.received());
         let poll = PollGuard { disconnector: &self.disconnector, sid: Some(sid) };
@@ -183,19 +214,26 @@ impl TransportFrontend {
             () = upgrade.blocked_by_poll() => ([(CONTENT_TYPE, "text/plain; charset=UTF-8")], NOOP).into_response(),
         };
         poll.complete();
-        let (parts, body) = response.into_parts();
+        let (mut parts, body) = response.into_parts();
         let body = to_bytes(body, usize::MAX).await.expect("the body is in memory");
         if let Some(traffic) = upgrade.traffic.get().filter(|_| parts.status.is_success()) {
             let ends = memchr::memchr_iter(SEPARATOR, &body).chain([body.len()]);
             let mut start = 0;
             traffic.polled(ends.map(|end| end - std::mem::replace(&mut start, end + 1)));
         }
+        if is_version_3 && parts.status.is_success() {
+            parts.headers.remove(CONTENT_LENGTH);
+            return Response::from_parts(parts, engine_io3::encode(&body).into());
+        }
         Response::from_parts(parts, body.into())
     }
 
-    async fn post(&self, mut request: Request, sid: &str) -> Response {
+    async fn post(&self, mut request: Request, sid: &str, is_version_3: bool) -> Response {
         if let Some(connection) = request.extensions().get::<Connection>().cloned() {
             request = request.map(|body| connection.count_request(body));
+        }
+        if is_version_3 {
+            request = request.map(|body| engine_io3::decode_body(body, self.payload_bytes_max));
         }
         if let Some(traffic) = self.upgrades.get_or_create(sid).traffic.get() {
             traffic.received();
@@ -206,7 +244,7 @@ impl TransportFrontend {
         self.call_library(request).await
     }
 
-    fn open_websocket(&self, mut request: Request) -> Response {
+    fn open_websocket(&self, mut request: Request, is_version_3: bool) -> Response {
         let Ok(accepted) = create_response_with_body(&request, Body::empty) else {
             return bad_request();
         };
@@ -216,7 +254,11 @@ impl TransportFrontend {
             (self.library.clone(), self.initial_request(request, traffic.clone()));
         tokio::spawn(async move {
             if let Some(stream) = stream(upgrade).await {
-                pass_to_library(library, ReplayStream::opening(stream, traffic), request).await;
+                let stream = match is_version_3 {
+                    true => ReplayStream::opening_unpinged(stream, traffic),
+                    false => ReplayStream::opening(stream, traffic),
+                };
+                pass_to_library(library, stream, request).await;
             }
         });
         accepted
@@ -335,7 +377,10 @@ fn is_unknown_session(body: &[u8]) -> bool {
 
 /// Returns the same response as the library does for a bad transport request.
 fn bad_request() -> Response {
-    let body = r#"{"code":"3","message":"Bad request"}"#;
+    error(r#"{"code":"3","message":"Bad request"}"#)
+}
+
+fn error(body: &'static str) -> Response {
     (StatusCode::BAD_REQUEST, [(CONTENT_TYPE, "application/json")], body).into_response()
 }
 

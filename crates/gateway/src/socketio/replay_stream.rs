@@ -64,6 +64,11 @@ impl<S> ReplayStream<S> {
         Self::new(stream, traffic, PONG.to_vec(), PING, true, None)
     }
 
+    /// Wraps the WebSocket of a new Engine.IO 3 session, in which the client pings.
+    pub(super) fn opening_unpinged(stream: S, traffic: Arc<Traffic>) -> Self {
+        Self { dropped: None, ..Self::new(stream, traffic, Vec::new(), PING, false, None) }
+    }
+
     /// Wraps the WebSocket to which a session was upgraded, replaying the client's upgrade frames.
     pub(super) fn upgraded(stream: S, received: Vec<u8>, guard: WebSocketGuard) -> Self {
         Self::new(stream, guard.traffic(), received, PROBE_REPLY, false, Some(guard))

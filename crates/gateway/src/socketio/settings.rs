@@ -1,9 +1,18 @@
-//! The gateway's settings.
+//! The gateway's settings, and those of the Socket.IO library.
 
+use std::time::Duration;
+
+use axum::Router;
 use serverv2_base::events::Event;
 use serverv2_config::{GuestAuth, TrustedProxies};
+use socketioxide::service::SocketIoService;
+use socketioxide::{ParserConfig, SocketIo, TransportType};
 
-use super::EventRate;
+use super::{CONNECT_TIMEOUT, EventRate, UNSENT_MESSAGES_MAX};
+
+/// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. It is filled from the stream's
+/// own buffer (`replay_stream.rs`).
+const READ_BUFFER_BYTES: usize = 128;
 
 /// Settings of the gateway.
 #[derive(Clone, Debug)]
@@ -25,4 +34,29 @@ pub struct GatewaySettings {
     /// Maximum number of sockets that are open or whose close is not yet in the Raft log, as happens while there is no
     /// quorum. New clients are refused at this limit.
     pub sockets_max: usize,
+}
+
+impl GatewaySettings {
+    /// Creates an instance of the library with this ping interval and ping timeout.
+    pub(super) fn library(
+        &self,
+        ping: (Duration, Duration),
+    ) -> (SocketIoService<Router>, SocketIo) {
+        let parser = ParserConfig::common()
+            .max_incoming_binaries(0)
+            .max_incoming_binary_buf_size(0)
+            .packet_completion_timeout(Duration::from_secs(1));
+        SocketIo::builder()
+            .with_parser(parser)
+            .transports([TransportType::Polling, TransportType::Websocket])
+            .ping_interval(ping.0)
+            .ping_timeout(ping.1)
+            .connect_timeout(CONNECT_TIMEOUT)
+            .max_payload(self.payload_bytes_max as u64)
+            .ws_max_message_size(self.payload_bytes_max)
+            .ws_max_frame_size(self.payload_bytes_max)
+            .ws_read_buffer_size(READ_BUFFER_BYTES)
+            .max_buffer_size(UNSENT_MESSAGES_MAX)
+            .build_with_inner_svc(Router::new())
+    }
 }

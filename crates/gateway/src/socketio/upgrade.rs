@@ -39,6 +39,12 @@ pub(super) struct SessionUpgrade {
 }
 
 impl Upgrades {
+    /// Returns whether there is a session with this id that started with polling.
+    pub(super) fn has_session(&self, sid: &str) -> bool {
+        let found = self.0.lock().get(sid).and_then(Weak::upgrade);
+        found.is_some_and(|it| it.traffic.get().is_some())
+    }
+
     pub(super) fn get_or_create(self: &Arc<Self>, sid: &str) -> Arc<SessionUpgrade> {
         let mut all = self.0.lock();
         if let Some(upgrade) = all.get(sid).and_then(Weak::upgrade) {

@@ -33,6 +33,8 @@ const WARN_BELOW: f64 = 0.2;
 
 /// A player's limit on chat after a battle, unless the settings have one. Each text goes to all nodes.
 const CHAT_RATE: EventRate = EventRate { per_second: 1, burst: 10, overruns_max: 10 };
+/// The rate of [`RateSubject::Creator`].
+const CREATOR_RATE: EventRate = EventRate { per_second: 1, burst: 60, overruns_max: u32::MAX };
 
 /// A rate limit for events.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -109,7 +111,7 @@ impl RateLimiter {
             return self.take(cost);
         }
         let since = self.overrun_at.map(|at| now.saturating_duration_since(at));
-        let is_shared = !matches!(self.subject, RateSubject::Socket(_));
+        let is_shared = !matches!(self.subject, RateSubject::Socket(_) | RateSubject::Visitor);
         if is_shared && since.is_some_and(|since| since >= OVERRUN_TTL) {
             self.overruns = 0;
         }
@@ -136,8 +138,11 @@ impl RateLimiter {
         }
         let (limit, client, event): (_, &dyn Display, _) = match &self.subject {
             RateSubject::Socket(player) => (Limited::Socket, player, None),
+            RateSubject::Visitor => (Limited::Socket, &"a visitor", None),
             RateSubject::Player(player) => (Limited::Player, player, None),
-            RateSubject::Address(address) => (Limited::Address, address, None),
+            RateSubject::Address(address) | RateSubject::Creator(address) => {
+                (Limited::Address, address, None)
+            }
             RateSubject::Event(player, event) => (Limited::Event, player, Some(event.name())),
         };
         log_limited!(info, ""; %client, limit = limit.name(), event, "a client is close to a rate limit");
@@ -153,6 +158,10 @@ pub(crate) type SharedRateLimiter = Arc<Mutex<RateLimiter>>;
 pub enum RateSubject {
     /// One socket of this player. Its limiter is not shared.
     Socket(PlayerId),
+    /// One socket without a player. Its limiter is not shared.
+    Visitor,
+    /// The matches that an IPv4 address or an IPv6 network creates. It gets 60 tokens a minute.
+    Creator(IpAddr),
     /// All sockets and requests of a player.
     Player(PlayerId),
     /// All sockets and requests from an IPv4 address or an IPv6 network.
@@ -189,7 +198,10 @@ impl RateLimiters {
     /// Returns the shared limiter for this subject, if it has a shared limit.
     pub(crate) fn shared(&self, subject: RateSubject) -> Option<SharedRateLimiter> {
         let (subject, rate) = match subject {
-            RateSubject::Socket(_) => return None,
+            RateSubject::Socket(_) | RateSubject::Visitor => return None,
+            RateSubject::Creator(address) => {
+                (RateSubject::Creator(limit_key(address)), CREATOR_RATE)
+            }
             RateSubject::Player(_) => (subject, self.player),
             RateSubject::Address(address) => {
                 (RateSubject::Address(limit_key(address)), self.address)

@@ -14,7 +14,7 @@ use axum::http::header::{
     CONTENT_TYPE, RANGE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, StatusCode, Uri};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, IntoResponseParts, Response};
 use serverv2_battle::scripted::assets::media_type;
 use serverv2_machine::{ASSET_CHUNK_BYTES, AssetsView, PackRef, PacksView};
 use unicode_normalization::UnicodeNormalization as _;
@@ -26,7 +26,7 @@ use crate::app::App;
 const CHUNK_BYTES: u64 = ASSET_CHUNK_BYTES as u64;
 
 /// An asset that can be read in chunks.
-struct Source {
+pub(super) struct Source {
     bytes: u64,
     /// Returns the chunk with this number. Blocks on disk I/O.
     chunk: Box<dyn Fn(u16) -> io::Result<Vec<u8>> + Send>,
@@ -52,34 +52,47 @@ pub(super) async fn serve(
     }
     let name = file.strip_prefix("assets/").ok_or(StatusCode::NOT_FOUND)?;
     let media_type = media_type(name).ok_or(StatusCode::NOT_FOUND)?;
-    let mut source = Err(StatusCode::NOT_FOUND);
-    // File systems differ in whether they store `ä` as one code point or as two.
-    let mut spellings = vec![name.to_owned(), name.nfc().collect(), name.nfd().collect()];
-    spellings.dedup();
-    for name in spellings {
-        if matches!(source, Err(StatusCode::NOT_FOUND)) {
-            source = find(&app, &embedded, &pack, &name).await;
-        }
-    }
-    let source = source?;
+    let source = find_any_spelling(&app, &embedded, &pack, name).await?;
     let common = [
         (CONTENT_TYPE, media_type),
         (CACHE_CONTROL, transfer::IMMUTABLE),
         // A picture that is opened by itself must not run scripts with this origin.
         (CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'; style-src 'unsafe-inline'"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (ACCEPT_RANGES, "bytes"),
     ];
-    let total = source.bytes;
-    let Some(range) = range(&headers, total) else {
-        return Ok((common, stream(source, 0..total)).into_response());
+    Ok(respond(source, common, &headers))
+}
+
+/// Returns an asset with these headers, or the range of it that a request asks for.
+pub(super) fn respond(source: Source, own: impl IntoResponseParts, asked: &HeaderMap) -> Response {
+    let (common, total) = ((own, [(ACCEPT_RANGES, "bytes")]), source.bytes);
+    let Some(range) = range(asked, total) else {
+        return (common, stream(source, 0..total)).into_response();
     };
     if range.is_empty() {
         let headers = [(CONTENT_RANGE, format!("bytes */{total}"))];
-        return Ok((StatusCode::RANGE_NOT_SATISFIABLE, headers).into_response());
+        return (StatusCode::RANGE_NOT_SATISFIABLE, headers).into_response();
     }
     let header = [(CONTENT_RANGE, format!("bytes {}-{}/{total}", range.start, range.end - 1))];
-    Ok((StatusCode::PARTIAL_CONTENT, common, header, stream(source, range)).into_response())
+    (StatusCode::PARTIAL_CONTENT, common, header, stream(source, range)).into_response()
+}
+
+pub(super) async fn find_any_spelling(
+    app: &Arc<App>,
+    embedded: &Arc<EmbeddedAssets>,
+    pack: &PackRef,
+    name: &str,
+) -> Result<Source, StatusCode> {
+    let mut source = Err(StatusCode::NOT_FOUND);
+    // File systems differ in whether they store `ä` as one code point or as two.
+    let mut spellings = vec![name.to_owned(), name.nfc().collect(), name.nfd().collect()];
+    spellings.dedup();
+    for name in spellings {
+        if matches!(source, Err(StatusCode::NOT_FOUND)) {
+            source = find(app, embedded, pack, &name).await;
+        }
+    }
+    source
 }
 
 /// Finds an asset in the records, or in this node's files if the cluster has not stored the pack yet.

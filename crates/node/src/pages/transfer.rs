@@ -54,7 +54,7 @@ pub(super) async fn save_bytes(request: Request, next: Next) -> Response {
         return Response::from_parts(parts, body);
     };
     parts.headers.append(VARY, HeaderValue::from_name(ACCEPT_ENCODING));
-    if items(&asked, IF_NONE_MATCH).any(|it| tag == it) {
+    if is_cached(&asked, tag.as_bytes()) {
         parts.status = StatusCode::NOT_MODIFIED;
         return Response::from_parts(parts, Body::empty());
     }
@@ -67,6 +67,11 @@ pub(super) async fn save_bytes(request: Request, next: Next) -> Response {
     }
     parts.headers.insert(CONTENT_LENGTH, bytes.len().into());
     Response::from_parts(parts, download::shared(bytes))
+}
+
+/// Returns whether a request says that its browser has the version with this `ETag`.
+pub(super) fn is_cached(headers: &HeaderMap, tag: &[u8]) -> bool {
+    items(headers, IF_NONE_MATCH).any(|it| it.as_bytes() == tag)
 }
 
 /// Returns the items of a header that is a list.

@@ -18,11 +18,13 @@ use axum::Router;
 use axum::extract::Request;
 use axum::http::header::HOST;
 use axum::http::{Method, StatusCode};
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse as _, Redirect};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use serverv2_boardgame::lobby;
 use serverv2_config::{Mode, Settings};
 use serverv2_gateway::health::LocalReadiness;
 use serverv2_gateway::net;
@@ -37,7 +39,7 @@ use tower::ServiceExt;
 use tracing::{debug, info, warn};
 
 use crate::app::App;
-use crate::pages::{play, workbench};
+use crate::pages::{play, site, workbench};
 use crate::rest;
 
 mod body;
@@ -72,9 +74,12 @@ fn service_with(app: &Arc<App>, extra_routes: Router) -> Router {
         app.settings.mode == Mode::Dev && workbench::rules_dir(&app.settings).is_some();
     let others = play::routes(app).merge(crate::deploy::route::routes(app));
     let routes = rest::with_first_use(rest::router(app.clone(), others, has_workbench), app);
-    let routes = app.gateway.wrap_routes(routes.merge(extra_routes));
+    let routes = routes.merge(extra_routes).layer(from_fn_with_state(app.clone(), site::serve));
+    let routes = app.gateway.wrap_routes(routes);
     let routes = rest::with_exclusion(routes, app.readiness.clone());
     let service = rest::with_cors(rest::with_metrics(routes, app), &app.settings, Some(app));
+    let lobby = rest::with_metrics(lobby::routes(app.boardgames.clone()), app);
+    let service = serverv2_boardgame::wrap(service, lobby, app.boardgames.clone());
     rest::with_path_normalisation(service, app, &play::ROUTES)
 }
 

@@ -212,12 +212,14 @@ async fn assemble(
     );
     gateway.set_announcer(announcer.clone());
     checks.start().await;
+    let boardgames = serverv2_boardgame::start(service.clone(), gateway.clone(), &settings);
     let app = Arc::new(App::new(Components {
         settings,
         cluster,
         engines,
         service,
         gateway,
+        boardgames,
         readiness,
         connections,
         tokens,

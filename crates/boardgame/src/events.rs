@@ -1,0 +1,175 @@
+//! The events of a game's namespace. None is acknowledged, and a socket's next event waits for the one before.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde_json::value::RawValue;
+use serverv2_gateway::socketio::visitors::{Events, Visitor};
+use serverv2_service::matches::{
+    Claim, MatchAction, MatchBody, MatchError, MatchEvent, MatchId, MatchSocket, MatchWatch,
+    NewMatch,
+};
+use serverv2_service::sockets::DisconnectReason;
+
+use crate::game::{CREDENTIALS, Game, PRESENCE, SEATS_DEFAULT};
+use crate::json::Js;
+use crate::registry::Boardgames;
+use crate::wire::{object, players};
+
+/// The arguments of an event, after its name.
+type Arguments<'a> = [Js<'a>; 4];
+
+/// A client of a game.
+struct Client {
+    all: Arc<Boardgames>,
+    visitor: Arc<Visitor>,
+    /// The match of its last `sync`.
+    watched: Option<(Arc<Socket>, MatchWatch)>,
+}
+
+/// The task of one socket.
+pub(crate) async fn run(all: Arc<Boardgames>, visitor: Arc<Visitor>, mut events: Events) {
+    let mut client = Client { all, visitor, watched: None };
+    while let Some(event) = events.next().await {
+        // The client repeats nothing by itself, but it reconnects and then syncs.
+        if let Err(MatchError::Unavailable) = Box::pin(client.handle(event.text())).await {
+            return client.visitor.disconnect(DisconnectReason::Isolated);
+        }
+    }
+}
+
+impl Client {
+    async fn handle(&mut self, text: &str) -> Result<(), MatchError> {
+        let games = self.all.known_games();
+        let game = games.iter().find(|it| it.name == self.visitor.namespace());
+        let game = game.ok_or(MatchError::Unavailable)?;
+        let mut values =
+            serde_json::from_str::<Vec<&RawValue>>(text).unwrap_or_default().into_iter();
+        let name = Js(values.next()).string();
+        let arguments = std::array::from_fn(|_| Js(values.next()));
+        drop(values);
+        match name.as_deref() {
+            Some("sync") => self.sync(game, arguments).await,
+            Some("update") => self.update(game, arguments).await,
+            Some("chat") if game.version >= CREDENTIALS => self.chat(game, arguments).await,
+            _ => Ok(()),
+        }
+    }
+
+    async fn sync(&mut self, game: &Arc<Game>, arguments: Arguments<'_>) -> Result<(), MatchError> {
+        // Kept until the end, so that the seat stays connected.
+        let before = self.watched.take();
+        before.iter().for_each(|(socket, _)| socket.is_replaced.store(true, Ordering::Relaxed));
+        let is_trusted = game.version < CREDENTIALS;
+        let [sent_id, player, credentials, seats] = match arguments {
+            [id, player, seats, _] if is_trusted => [id, player, Js(None), seats],
+            all => all,
+        };
+        let (service, id) = (&self.all.service, sent_id.display());
+        let sent_id = sent_id.0.ok_or(MatchError::Unknown)?.to_owned();
+        let (visitor, is_replaced) = (self.visitor.clone(), AtomicBool::new(false));
+        let socket = Arc::new(Socket { visitor, game: game.clone(), id: sent_id, is_replaced });
+        let watch = |seat: Option<u8>| {
+            let claim = seat.map(|seat| Claim { seat, credentials: credentials.string() });
+            service.watch_match(game.key(&id), claim, is_trusted, socket.clone())
+        };
+        let mut watched = watch(player.seat()).await;
+        if matches!(watched, Err(MatchError::Unknown)) {
+            if !self.all.may_create(self.visitor.address) {
+                self.visitor.disconnect(DisconnectReason::Flood);
+                return Ok(());
+            }
+            let new = game.new_match((seats.integer(), SEATS_DEFAULT), None, true);
+            service.create_match(NewMatch { id: MatchId::Given(id.clone()), ..new }, None).await?;
+            watched = watch(player.seat()).await;
+        }
+        if matches!(watched, Err(MatchError::SeatUnknown)) {
+            watched = watch(None).await;
+        }
+        self.watched = Some((socket, watched?));
+        Ok(())
+    }
+
+    async fn update(&self, game: &Game, arguments: Arguments<'_>) -> Result<(), MatchError> {
+        let [action, state_id, id, player] = arguments;
+        let (action, id) = (action.fields(), id.display());
+        // Version 0.44 also sends an action that only concerns the client.
+        if action.get("payload").is_nullish() {
+            return Ok(());
+        }
+        let payload = action.get("payload").fields();
+        let credentials = payload.get("credentials").string();
+        let claim = Claim { seat: player.seat().unwrap_or(u8::MAX), credentials };
+        let action = MatchAction {
+            kind: action.get("type").display(),
+            name: payload.get("type").string(),
+            args: payload.get("args").json(),
+            state_id: state_id.integer().unwrap_or(-1),
+        };
+        match (self.all.service.play_move(game.key(&id), &claim, action).await, &self.watched) {
+            (Err(MatchError::Unavailable), _) => Err(MatchError::Unavailable),
+            // The client's board shows the move already.
+            (Err(_), Some((socket, watch))) if Js(Some(&socket.id)).display() == id => {
+                watch.sync().await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn chat(&self, game: &Game, arguments: Arguments<'_>) -> Result<(), MatchError> {
+        let [id, message, credentials, _] = arguments;
+        let sender = message.fields().get("sender");
+        let (Some(seat), Some(message)) =
+            (sender.string().and_then(|_| sender.seat()), message.json())
+        else {
+            return Ok(());
+        };
+        let claim = Claim { seat, credentials: credentials.string() };
+        self.all.service.chat_in_match(game.key(&id.display()), &claim, message).await
+    }
+}
+
+/// Receives the events of one match for a client.
+struct Socket {
+    visitor: Arc<Visitor>,
+    game: Arc<Game>,
+    /// The match's id as the client has sent it, which may be a number.
+    id: Box<RawValue>,
+    is_replaced: AtomicBool,
+}
+
+/// An event's name, and its arguments after the match's id.
+type Encoded = (&'static str, Vec<Box<RawValue>>);
+
+impl MatchSocket for Socket {
+    fn send(&self, event: &Arc<MatchEvent>) {
+        let is_unknown =
+            self.game.version < PRESENCE && matches!(event.body, MatchBody::Players(_));
+        if is_unknown || self.is_replaced.load(Ordering::Relaxed) {
+            return;
+        }
+        let encoded = event.encoded.get_or_init(|| Box::new(encode(&self.game, &event.body)));
+        if let Some((name, rest)) = encoded.downcast_ref::<Encoded>() {
+            let arguments = [&self.id].into_iter().chain(rest).map(|it| &**it);
+            self.visitor.emit(name, &Vec::from_iter(arguments));
+        }
+    }
+}
+
+fn encode(game: &Game, body: &MatchBody) -> Encoded {
+    let (name, arguments) = match body {
+        MatchBody::Sync { state, log, initial_state, info } => {
+            let fields = object(&[
+                ("state", Some(state)),
+                ("log", Some(log)),
+                ("filteredMetadata", Some(&players(game, info))),
+                ("initialState", Some(initial_state)),
+            ]);
+            ("sync", vec![fields])
+        }
+        MatchBody::Update { state, deltalog } => ("update", vec![state.clone(), deltalog.clone()]),
+        MatchBody::Players(info) => ("matchData", vec![players(game, info)]),
+        MatchBody::Chat(message) => ("chat", vec![message.to_string()]),
+    };
+    (name, arguments.into_iter().map(|it| RawValue::from_string(it).unwrap_or_default()).collect())
+}
