@@ -190,9 +190,9 @@ export function droppedAdviceFor(files, hasAssets) {
   return named ? [`these public files are left out: ${named}. ${advice}.`] : []
 }
 
-/** Returns the warning about variables that are read but have no value. @param {string} source @param {Record<string, string>} define As for esbuild. */
-export function variableAdviceFor(source, define) {
+/** Returns the warning about variables that are read but have no value. @param {string} source @param {Record<string, string>} define As for esbuild. @param {string} [advice] */
+export function variableAdviceFor(source, define, advice = 'pass it in `esbuild: { define }` in build.mjs') {
   const unset = [...source.matchAll(VARIABLE)].filter(([whole, owner, name]) => !(whole in define || define[owner]?.includes(`"${name}":`)))
   const named = listOf(unset.map(([whole]) => whole))
-  return named ? [`these variables have no value: ${named}. If one is needed, pass it in \`esbuild: { define }\` in build.mjs.`] : []
+  return named ? [`these variables have no value: ${named}. If one is needed, ${advice}.`] : []
 }

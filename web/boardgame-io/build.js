@@ -40,7 +40,7 @@ const NEEDS_SEATS = /^[\s"']*(seats|sides|cooperative|fill_after)\b/m
 const STAGES = /(activePlayers|setStage)(?!["']?\s*:\s*false)/i
 /** Finds what can make `enumerate` return an event. */
 const LISTED_EVENT = /\bevent["']?\s*[:,}]|GAME_EVENT/
-const OWN_DIR = dirname(fileURLToPath(import.meta.url))
+export const OWN_DIR = dirname(fileURLToPath(import.meta.url))
 
 /** @param {BuildOptions} [options] */
 export async function build(options = {}) {
@@ -159,6 +159,12 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     const inject = [...(common.inject ?? []), 'look:globals']
     isBuilt = (await bundle(esbuild, pack.look, { ...options, ...own, ...mergedOf(common), plugins, inject }, watch, finishLook)).isBuilt
   }
+  rules = await bundle(esbuild, pack.rules, rulesOptions(common, own, usesChat), watch, finishRules)
+  return isBuilt && rules.isBuilt
+}
+
+/** @param {EsbuildOptions} common @param {EsbuildOptions} own @param {() => boolean} usesChat */
+export function rulesOptions(common, own, usesChat) {
   /** @type {EsbuildOptions} */
   const options = { ...common, entryPoints: ['./src/rules'], format: 'cjs', target: 'es2022', sourcemap: true, ...own, ...mergedOf(common) }
   options.loader = { '.css': 'empty', '.module.css': 'empty', '.scss': 'empty', '.sass': 'empty', ...options.loader }
@@ -166,8 +172,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   options.supported = { 'object-rest-spread': false, ...options.supported }
   options.inject = [join(OWN_DIR, 'draws.js'), ...(options.inject ?? [])]
   options.plugins = [rulesModules(usesChat), ...(common.plugins ?? [])]
-  rules = await bundle(esbuild, pack.rules, options, watch, finishRules)
-  return isBuilt && rules.isBuilt
+  return options
 }
 
 /** Returns the text of some files below a directory. @param {string} dir @param {RegExp} names */
@@ -175,7 +180,7 @@ const textIn = (dir, names) =>
   filesIn(dir).reduce((text, file) => (names.test(file) ? `${text}\n${readText(join(dir, file), { fatal: false })}` : text), '')
 
 /** Returns the files outside packages, and all that relative imports lead to from there. @param {import('esbuild').Metafile['inputs']} inputs */
-function ownFilesOf(inputs) {
+export function ownFilesOf(inputs) {
   const files = new Set(Object.keys(inputs).filter(file => !file.includes('node_modules')))
   for (const file of files) {
     for (const { original, path } of inputs[file]?.imports ?? []) if (original?.startsWith('.')) files.add(path)
@@ -187,7 +192,7 @@ function ownFilesOf(inputs) {
 const mergedOf = ({ loader, define }) => ({ loader, define })
 
 /** @param {string[]} dirs @param {Project | undefined} project @param {boolean} hasAssets @param {EsbuildOptions} own @returns {EsbuildOptions} */
-function commonOptions(dirs, project, hasAssets, own) {
+export function commonOptions(dirs, project, hasAssets, own) {
   /** @param {string} dir @returns {string[]} */
   const above = dir => (dirname(dir) === dir ? [] : [join(dir, 'node_modules'), ...above(dirname(dir))])
   const types = MEDIA.flatMap(type => [type, type.toUpperCase()])

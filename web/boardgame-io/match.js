@@ -61,9 +61,11 @@ export class Engine {
 
   #boardCalls
   #usesHidden
+  #shownRandom
 
-  /** @param {Game<any, any>} game @param {Calls} boardCalls */
-  constructor(game, boardCalls) {
+  /** @param {Game<any, any>} game @param {Calls} boardCalls @param {object} [shownRandom] What viewers get in place of the seed. */
+  constructor(game, boardCalls, shownRandom) {
+    this.#shownRandom = { data: shownRandom }
     /** Whether some viewers may see less than others. */
     this.hasSecrets = [game, ...(game.plugins ?? [])].some(({ playerView }) => playerView !== undefined)
     const isEnabled = (/** @type {string} */ action) =>
@@ -77,7 +79,9 @@ export class Engine {
 
     const { moveNames, flow, plugins = [], events, disableUndo } = this.game
     // With `endGame`, a player names the winner of a rated battle, so the game has to ask for it.
-    const eventNames = flow.enabledEventNames.filter(name => name !== 'endGame' || events?.endGame === true)
+    const eventNames = flow.enabledEventNames.filter(
+      name => name !== 'endGame' || events?.endGame === true || 'events.endGame' in boardCalls,
+    )
     /** The events that the game has not turned off. The server's own moves may use them. */
     this.events = eventNames.map(name => `events.${name}`)
     /** All that a player may send at will. */
@@ -125,7 +129,7 @@ export class Engine {
    * @param {string} playerID
    * @param {Action} choice
    * @param {boolean} [isOffered] Whether the sender may use the action.
-   * @returns {{ match: Match, entries: LogEntry[] }}
+   * @returns {{ match: Match, entries: LogEntry[], gameover?: unknown }}
    */
   play(match, playerID, choice, isOffered = this.offers(choice)) {
     const { action, args, stateID = match._stateID } = choice
@@ -167,7 +171,7 @@ export class Engine {
     // An action without an entry of its own is undone with the one before, and only that one is played again.
     if (last && (drawsOf(next) !== drawn || last.made)) last.isFinal = true
     if (last && made) last.made ??= made
-    return { match: kept, entries: next.deltalog ?? [] }
+    return { match: kept, entries: next.deltalog ?? [], gameover: next.ctx.gameover }
   }
 
   /** Whether the move that an undo takes back has drawn a random number, or used what its player could not see. @param {Match} match @param {string} playerID */
@@ -209,7 +213,7 @@ export class Engine {
     const playerView = /** @type {any} */ (this.game.playerView)
     const shown = TAKES_CONTEXT ? playerView({ G, ctx, playerID }) : playerView(G, ctx, playerID)
     // Versions before 0.42 send the seed too.
-    const filtered = { ...plugins, random: { data: undefined } }
+    const filtered = { ...plugins, random: this.#shownRandom }
     for (const { name, playerView: filter } of this.game.plugins ?? []) {
       if (filter) Object.assign(filtered, { [name]: { data: filter({ G, ctx, game: this.game, data: plugins[name]?.data, playerID }) } })
     }
@@ -217,7 +221,7 @@ export class Engine {
   }
 
   /** Returns a position without its seed. @param {Position} position @returns {Position} */
-  wholeView = position => ({ ...position, plugins: { ...position.plugins, random: { data: undefined } } })
+  wholeView = position => ({ ...position, plugins: { ...position.plugins, random: this.#shownRandom } })
 
   /** Returns `view` as JSON. As on boardgame.io's socket, what JSON lacks is lost. @param {Match} match @param {string | null} playerID */
   viewJson(match, playerID) {

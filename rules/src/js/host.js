@@ -743,6 +743,8 @@
       // Not passed through `wellFormed`: `load` must get back exactly this.
       return `{"saved":${text}}`;
     }
+    // Not passed through `wellFormed` either: the answer has a state.
+    if (request.op === 'serve') return `{"served":${rules.serve(request.call, spectators.findSecret)},${wellFormed(outputJson())}}`;
     if (request.tentative) return yield* tentatively(request);
     let members = [];
     if (request.op === 'restore') {

@@ -1,0 +1,89 @@
+// The rules of a match for boardgame.io's own clients, without a node.
+
+import assert from 'node:assert/strict'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { test } from 'node:test'
+
+import { installOthers, pathOf } from './boardgame-io/projects.mjs'
+import { buildSite, localMatch, SERVER, site } from './boardgame-io/servers.mjs'
+
+/** The same game for every version. */
+const cards = (minor, view = 'hands: { [playerID]: G.hands[playerID] }') => `
+  const fit = code => (a, b, ...more) => (${minor} < 50 ? code(a, b, ...more) : code(a.G, { ...a.ctx, ...a }, b, ...more))
+  const view = (G, playerID) => ({ count: G.count, ${view} })
+  export default {
+    name: 'cards',
+    validateSetupData: data => (data?.isBad ? 'bad data' : undefined),
+    setup: ({ random }) => ({ count: 0, deck: random.Shuffle(['ace', 'two', 'six']), hands: { 0: 'hand-0', 1: 'hand-1' } }),
+    playerView: (...args) => (${minor} < 50 ? view(args[0], args[2]) : view(args[0].G, args[0].playerID)),
+    moves: {
+      add: fit(G => void G.count++),
+      roll: fit((G, { random }) => void (G.count += random.D6())),
+      note: { move: fit(() => {}), redact: true, ignoreStaleStateID: true },
+      win: fit((G, { events }) => void events.endGame({ winner: '0' })),
+      fail: fit(G => { G.count++; throw new Error('broken') }),
+    },
+  }`
+const started = async (files, options, library) => localMatch((await buildSite(site({ 'server.js': SERVER, ...files }, library), options)).packs[0])
+
+test('every version hides the deck and the seed, and takes only the moves of the seat for this state', async () => {
+  const packageOf = await installOthers()
+  for (let minor = 39; minor <= 50; minor++) {
+    const library = minor === 50 ? pathOf('tests/js/node_modules/boardgame.io') : packageOf(`boardgame.io-0.${minor}`)
+    const dir = site({ 'server.js': SERVER, 'game.js': cards(minor) }, library)
+    if (minor < 43) await assert.rejects(buildSite(dir), /server.js:3: cards has a playerView.*--open-hands/)
+    const { packs, sections } = await buildSite(dir, minor < 43 ? { 'open-hands': true } : {})
+    assert.deepEqual(sections[0].origins, minor < 45 ? true : [])
+    assert.equal((await localMatch(packs[0], 2, { isBad: true })).started.refused, minor < 42 ? undefined : 'bad data')
+    const match = await localMatch(packs[0])
+    const first = await match.views()
+    assert.deepEqual(first.map(it => it.G.hands), [{ 0: 'hand-0' }, { 1: 'hand-1' }, {}])
+    assert.doesNotMatch(JSON.stringify(first), /"ace"|chacha/)
+
+    // The version's own client must get through a move that draws a number.
+    const { CreateGameReducer, ProcessGameConfig } = createRequire(import.meta.url)(join(library, 'internal'))
+    const { default: game } = await import(`data:text/javascript,${encodeURIComponent(cards(minor))}`)
+    CreateGameReducer({ game: ProcessGameConfig(game), isClient: true })(first[0], { type: 'MAKE_MOVE', payload: { type: 'roll', args: [], playerID: '0' } })
+
+    for (const refused of [[0, 'RESET'], [0, 'UPDATE'], [0, 'SYNC'], [1, 'MAKE_MOVE', 'add'], [0, 'MAKE_MOVE', 'toString'], [0, 'MAKE_MOVE', 'add', [], 1], [0, 'GAME_EVENT', 'endGame'], [0, 'GAME_EVENT', 'endTurn'], [0, 'PLUGIN', 'random'], [0, 'UNDO']])
+      assert.ok((await match.send(...refused)).refused, `0.${minor}: ${refused}`)
+    await assert.rejects(match.send(0, 'MAKE_MOVE', 'fail'), /broken/)
+    assert.equal((await match.send(0, 'MAKE_MOVE', 'add')).views[1].G.count, 1)
+    assert.ok((await match.send(0, 'MAKE_MOVE', 'add', [], 0)).refused)
+    const { log, redacted } = await match.send(0, 'MAKE_MOVE', 'note', ['mine'], 0)
+    assert.deepEqual([log, redacted].map(([{ action }]) => action.payload.args), [['mine'], null])
+    assert.deepEqual((await match.send(0, 'MAKE_MOVE', 'win')).gameover, { winner: '0' })
+    assert.ok((await match.send(0, 'MAKE_MOVE', 'add')).refused)
+  }
+})
+
+test('a player can call the events that the game enables or the front end uses, but not those of moves or tests', async () => {
+  const match = await started({
+    'game.js': `export default { events: { pass: true }, turn: { stages: { a: {}, b: {} } }, moves: { wait() {}, next({ events }) { events.endPhase() } } }`,
+    'src/App.vue': "<script>client.events.setStage('a'); client.moves.wait(); client.undo()</script>",
+    'src/App.test.js': 'client.events.endTurn()',
+  })
+  assert.deepEqual(match.warnings, [])
+  const accepts = async (...action) => !(await match.send(0, ...action)).refused
+  const calls = [['MAKE_MOVE', 'wait'], ['UNDO'], ['GAME_EVENT', 'endPhase'], ['GAME_EVENT', 'endTurn'], ['GAME_EVENT', 'setStage', ['b']], ['GAME_EVENT', 'setStage', ['a']], ['GAME_EVENT', 'pass']]
+  const accepted = []
+  for (const call of calls) accepted.push(await accepts(...call))
+  assert.deepEqual(accepted, [true, true, false, false, false, true, true])
+  assert.match(JSON.stringify(match.printed), /events: \{ endTurn: true \}/)
+})
+
+test('a spectator gets no state that shows more than a player sees, and cannot stop a move', async () => {
+  const open = cards(50, 'hands: playerID === null ? G.hands : { [playerID]: G.hands[playerID] }')
+  const spectated = async (...args) => (await (await started(...args)).send(0, 'MAKE_MOVE', 'add')).views.map(it => it?.G.hands ?? null)
+  assert.deepEqual(await spectated({ 'game.js': open }), [{ 0: 'hand-0' }, { 1: 'hand-1' }, null])
+  assert.deepEqual((await spectated({ 'game.js': open }, { spectators: true }))[2], { 0: 'hand-0', 1: 'hand-1' })
+  assert.deepEqual(await spectated({ 'game.js': cards(50, 'hands: G.hands[playerID].length') }), [6, 6, null])
+})
+
+test('the state and the answer do not grow with the moves, also with undo', async () => {
+  const match = await started({ 'game.js': cards(50).replace('name:', 'disableUndo: false, name:') })
+  const sizes = []
+  for (let move = 0; move < 300; move++) sizes.push(JSON.stringify(await match.send(0, 'MAKE_MOVE', 'add')).length)
+  assert.ok(sizes.at(-1) < 1.05 * sizes[30], String([sizes[30], sizes.at(-1)]))
+})

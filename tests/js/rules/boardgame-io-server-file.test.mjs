@@ -1,0 +1,121 @@
+// What the builder reads from the file of a boardgame.io server, and what it says of the rest.
+
+import assert from 'node:assert/strict'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+
+import { buildSite, GAME, SERVER, site } from './boardgame-io/servers.mjs'
+
+const HEAD = "import { Server, Origins, SocketIO } from 'boardgame.io/server'; import game from './game.js'; import serve from 'koa-static'\n"
+const LOCALHOST = { pattern: 'localhost:\\d+', flags: '' }
+/** Builds a file whose own text starts in line 2. */
+const read = (text, files, options) => buildSite(site({ 'server.js': HEAD + text, ...files }), options)
+
+test('a TypeScript file gives its games, ports, origins, ids and site, and neither runs nor changes the project', async () => {
+  const dir = site({
+    'server/main.ts': `import * as path from 'node:path'
+      import { Origins, Server } from 'boardgame.io/server'
+      import type { Game } from 'boardgame.io'
+      import { customAlphabet } from 'nanoid'
+      import serve = require('koa-static')
+      import { PORTS, hosts } from '../config'
+      import count from '../game.js'
+      import 'dotenv/config'
+      process.exit(7)
+      const sized = (size: number): Game => ({ ...count, name: \`count-\${size}\`, maxPlayers: size })
+      async function main() {
+        const games: Game[] = [count, ...[3, 4].map(sized)]
+        const server = Server({ games, origins: [Origins.LOCALHOST_IN_DEVELOPMENT, undefined, ...hosts], uuid: customAlphabet('AB', 4) } as any)
+        const root = path.resolve(__dirname, '../build')
+        server.app.use(serve(root))
+        await server.run({ port: PORTS.game, lobbyConfig: { apiPort: PORTS.game + 1 } }, () => {
+          server.app.use(async (ctx, next) => await serve(root)(Object.assign(ctx, { path: 'index.html' }), next))
+        })
+      }
+      main()`,
+    'config.ts': `export const PORTS = { game: Number(process.env.SITE_PORT ?? 1) } as const
+      export const hosts = (process.env.SITE_HOSTS || 'https://a.example, https://b.example').split(',').map(it => it.trim())`,
+    '.env': 'SITE_PORT=9000',
+    'build/index.html': '',
+  })
+  const before = readdirSync(dir)
+  const built = await buildSite(dir, {}, 'server/main.ts')
+  const hosts = ['https://a.example', 'https://b.example']
+  assert.deepEqual([built.games, built.port, built.apiPort, built.warnings], [['count', 'count-3', 'count-4'], 9000, 9001, []])
+  const common = { version: '0.50.2', origins: [LOCALHOST, ...hosts], matchIds: { alphabet: 'AB', length: 4 } }
+  assert.deepEqual(built.sections.slice(0, 2), [{ name: 'count', ...common, site: true }, { name: 'count-3', maxPlayers: 3, ...common }])
+  assert.deepEqual(readdirSync(join(built.packs[0], 'site')), ['index.html'])
+  assert.deepEqual(readdirSync(dir), before)
+  assert.deepEqual((await buildSite(dir, { production: true }, 'server/main.ts')).sections[0].origins, hosts)
+})
+
+test('CommonJS is followed from a loader to the server, with a list that grows', async () => {
+  const { games, port, sections } = await buildSite(site({
+    'server.js': "require = require('esm')(module)\nmodule.exports = require('./src/app')",
+    'src/app.js': `const lib = require('boardgame.io/dist/cjs/server')
+      const games = [require('../game.js').default]
+      games.push({ moves: { wait() {} } })
+      const options = { games, origins: 'https://a.example' }
+      options.apiOrigins = true
+      let port = 1
+      if (process.env.NO_SUCH_NAME) port = 2; else port = 3
+      ;(0, lib.Server)(options).run(port)`,
+  }))
+  assert.deepEqual([games, port, sections[0].origins], [['count', 'default'], 3, true])
+})
+
+test('whatever does not run is named with its line', async () => {
+  const { warnings } = await read(`const server = Server({ games: [game],
+    db: new Store(),
+    uuid: () => 'x' })
+    server.router.get('/health', ctx => ctx.ok())
+    if (process.env.NO_SUCH_NAME) server.app.use(guard)
+    addRoutes(server.app)
+    setInterval(() => server.db.wipe('x'))
+    server.app.use((ctx, next) => (ctx.user ? serve('.')({ path: 'index.html' }) : next()))
+    server.app.use(serve('missing'))
+    server.run(portOf())`)
+  const expected = [/^server.js:3: `db` is ignored/, /:4: .*--match-ids/, /:5: `server.router.get\('\/health'/, /:6: `server.app.use\(guard\)` .* login check/, /:7: `addRoutes/, /:8: .*--keep/, /:9: .* login check/, /:11: .*--port$/, /:10: .*missing/]
+  assert.equal(warnings.length, expected.length, warnings.join('\n'))
+  for (const [at, pattern] of expected.entries()) assert.match(warnings[at], pattern)
+})
+
+test('a login check, or options that may hold one, stop the build unless a flag accepts the loss', async () => {
+  for (const [text, place, files] of [
+    ['Server({ games: [game],\nauthenticateCredentials() {} })', 'server.js:3'],
+    ["const options = { games: [game] }\nif (process.env.NO_SUCH_NAME) options['generateCredentials'] = f\nServer(options)", 'server.js:3'],
+    ["import login from './login.js'\nServer({ games: [game], ...login })", 'login.js:2', { 'login.js': '\nexport default { generateCredentials() {} }' }],
+    ["import login from 'login'\nServer({ games: [game], ...login() })", 'server.js:3'],
+    ["import secure from 'login'\nconst options = { games: [game] }\nsecure(options)\nServer(options)", 'server.js:4'],
+    ["Server({ games: [game] }).run({ port: 1, lobbyConfig: require('login').config })", 'server.js:2'],
+    ['Server({ games: [game], transport: new SocketIO({ auth }) })', 'server.js:2'],
+    ['const server = Server({ games: [game] })\nserver.auth = own', 'server.js:3'],
+    [`process.env.API_SECRET = 'x'\nServer({ games: [game] })`, 'server.js:2'],
+    ["import 'dotenv/config'\nServer({ games: [game] })", '.env', { '.env': 'API_SECRET=x' }],
+  ]) {
+    await assert.rejects(read(text, files), ({ message }) => message.startsWith(place) && message.includes('--ignore-auth'), text)
+    assert.deepEqual((await read(text, files, { 'ignore-auth': true })).games, ['count'])
+  }
+})
+
+test('flags stand in for what only a run would show', async () => {
+  const text = "export default games => {\nconst server = Server({ games, origins: () => true })\nserver.app.use(serve(dirOf())) }"
+  await assert.rejects(read(text), /:3: .*--game .*\n.*:3: .*--origin\n.*:4: .*--site$/)
+  const dir = site({ 'server.js': HEAD + text, 'two.js': `${GAME.replace('default', 'const One =')}\nexport const size = 1`, 'public/a.txt': '' })
+  const options = { game: [join(dir, 'two.js')], origin: ['https://a.example'], site: join(dir, 'public'), keep: '2h', 'match-ids': 'XYZ:5' }
+  const [section] = (await buildSite(dir, options)).sections
+  assert.deepEqual(section, { name: 'count', version: '0.50.2', origins: options.origin, keepSeconds: 7200, matchIds: { alphabet: 'XYZ', length: 5 }, site: true })
+})
+
+test('mistakes are errors with their place', async () => {
+  for (const [files, pattern, options] of [
+    [{ 'server.js': '\nconst = 1' }, /server.js:2: /],
+    [{ 'server.js': 'listen(80)' }, /no call of Server/],
+    [{ 'game.js': "\n\nimport 'nothing'" }, /game.js:3: Could not resolve/],
+    [{ 'game.js': 'export default 5' }, /server.js:3: this must be a boardgame.io Game/],
+    [{ 'server.js': SERVER.replace('[game]', '[game, game]') }, /the name count is also/],
+    [{ 'server.js': `${HEAD}Server({ games: [game] }).app.use(serve('build'))` }, /server.js:2: .*build is missing/, { production: true }],
+    [{}, /--keep 30: /, { keep: '30' }],
+  ]) await assert.rejects(buildSite(site({ 'server.js': SERVER, ...files }), options), pattern)
+})

@@ -1,0 +1,286 @@
+// Builds the games of boardgame.io servers into packs whose matches their own clients play.
+
+/** @import { BuildResult, Plugin } from 'esbuild' */
+/** @import { GameSource, ServerFile } from './server-file.js' */
+
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
+import { basename, dirname, join, relative, resolve, sep } from 'node:path'
+import { parseEnv } from 'node:util'
+
+import { variableAdviceFor } from './advice.js'
+import { commonOptions, OWN_DIR, ownFilesOf, rulesOptions } from './build.js'
+import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
+import { inspectRules, replace, writeRules } from './output.js'
+import { findPackage, importPackage, readText } from './project.js'
+import { importsOf, readServerFile } from './server-file.js'
+import { Evaluator } from './values.js'
+
+/**
+ * @typedef {{ game?: string[], origin?: string[], sources?: string[], site?: string, keep?: string, engine?: string, port?: string,
+ *   'api-port'?: string, 'match-ids'?: string, 'no-site'?: boolean, 'ignore-auth'?: boolean, 'open-hands'?: boolean,
+ *   spectators?: boolean, production?: boolean }} Options As on the command line.
+ */
+/** @typedef {{ warn: (text: string) => void, watch: (path: string) => void }} Observer `watch` gets what a build depends on. */
+
+const SOURCE = /(?<!\.(test|spec|stories|min|d))\.([cm]?[jt]sx?|vue|svelte|html)$/
+const NOT_SOURCES = /^(\.|node_modules$|(build|dist|out|coverage|vendor|tests?|__tests__|cypress|e2e)$)/
+/** A larger file is a bundle, which has boardgame.io's own calls. */
+const SOURCE_BYTES_MAX = 256 << 10
+const SOURCES_MAX = 5_000
+/** A package with such a name has its front end beside it. */
+const BACKEND = /(server|backend|api)$/i
+const SEATS_MAX = 8
+const SECONDS = { m: 60, h: 3_600, d: 86_400 }
+
+/** Returns the directory of the nearest package.json. @param {string} dir @returns {string | undefined} */
+const packageOf = dir => (existsSync(join(dir, 'package.json')) ? dir : dirname(dir) === dir ? undefined : packageOf(dirname(dir)))
+/** @param {string} dir */
+const manifestOf = dir => (existsSync(join(dir, 'package.json')) ? JSON.parse(readText(join(dir, 'package.json'))) : {})
+
+/** Lists the sources below some directories. @param {string[]} roots @param {string | undefined} site @param {Observer} observer */
+function sourcesIn(roots, site, { warn, watch }) {
+  const [dirs, files] = [new Set(roots), /** @type {string[]} */ ([])]
+  for (const dir of dirs) {
+    watch(dir)
+    for (const entry of readdirSync(dir, { withFileTypes: true })) {
+      const path = join(dir, entry.name)
+      if (entry.isDirectory() && !NOT_SOURCES.test(entry.name) && path !== site) dirs.add(path)
+      else if (entry.isFile() && SOURCE.test(entry.name) && statSync(path).size <= SOURCE_BYTES_MAX) files.push(path)
+    }
+    if (files.length + dirs.size <= SOURCES_MAX) continue
+    warn(`${roots[0]} has too many files to search for the events that players call: pass --sources DIR`)
+    break
+  }
+  files.forEach(watch)
+  return files
+}
+
+/** Reads `FILE` or `FILE#EXPORT`. @param {string} argument @returns {GameSource} */
+function namedGame(argument) {
+  const [, file, name] = /** @type {string[]} */ (/^(.*?)(?:#([\w$]+))?$/s.exec(argument))
+  if (!existsSync(file)) throw new Error(`--game ${argument}: there is no such file`)
+  const isGame = 'it => it?.moves || it?.phases || it?.turn'
+  const game = name ? `all.${name}` : `[...new Set([{ ...all }.default, ...Object.values(all)].filter(${isGame}))]`
+  return { path: resolve(file), text: `import * as all from ${JSON.stringify(resolve(file))}; export default ${game}`, place: argument }
+}
+
+/** Returns what the flags set in the section `boardgame`. @param {Options} options */
+function settingsOf({ keep, 'match-ids': ids }) {
+  const [, count, unit] = /^([1-9]\d{0,3})([mhd])$/.exec(keep ?? '') ?? []
+  if (keep !== undefined && !count) throw new Error(`--keep ${keep}: write a number with m, h or d, as in 30d`)
+  const [, alphabet, length] = /^([\w-]{2,64}):([1-9]|[1-5]\d|6[0-4])$/.exec(ids ?? '') ?? []
+  if (ids !== undefined && !alphabet)
+    throw new Error(`--match-ids ${ids}: write letters, digits, _ or -, and a length up to 64, as in ABC123:6`)
+  return {
+    ...(count && { keepSeconds: Number(count) * SECONDS[/** @type {'d'} */ (unit)] }),
+    ...(alphabet && { matchIds: { alphabet, length: Number(length) } }),
+  }
+}
+
+/** Returns the lobby's origins as JSON. @param {unknown} origins */
+function originsOf(origins) {
+  const all = /** @type {unknown[]} */ ([origins]).flat(Infinity).filter(Boolean)
+  return all.includes(true) || all.map(it => (it instanceof RegExp ? { pattern: it.source, flags: it.flags } : it))
+}
+
+/** Reads a server's file, with the flags in place of what they name. Throws if anything is in the way. @param {string | undefined} path @param {string} root @param {Options} options @param {Observer} observer */
+async function describe(path, root, options, { warn, watch }) {
+  /** @type {ServerFile} */
+  let server = { games: [], findings: [], origins: !options.production && /localhost:\d+/ }
+  if (path) {
+    const { parse } = await importPackage('@babel/parser', [OWN_DIR, root], 'reading a server')
+    /** @type {Record<string, string | undefined>} */
+    const env = { ...process.env, ...(options.production && { NODE_ENV: 'production' }) }
+    const values = new Evaluator(parse, root, env)
+    const stored = join(root, '.env')
+    const { dependencies, devDependencies, scripts } = manifestOf(root)
+    const loaders = JSON.stringify([dependencies, devDependencies, scripts])
+    try {
+      watch(path)
+      watch(stored)
+      const loadsEnv = /dotenv|env-file|env-cmd|"nx"/.test(`${loaders} ${importsOf(values.read(path))}`)
+      if (loadsEnv && existsSync(stored)) for (const [name, value] of Object.entries(parseEnv(readText(stored)))) env[name] ??= value
+      server = readServerFile(values, path)
+    } finally {
+      values.files.keys().forEach(watch)
+    }
+    if (env.API_SECRET && (options.production || !process.env.API_SECRET)) {
+      const text = `${process.env.API_SECRET ? 'the environment' : relative('.', stored)} has API_SECRET, but the lobby asks for it only if the nodes have that setting`
+      const isError = !process.env.API_SECRET
+      server.findings.push({ isError, text: isError ? `${text}. Export it, or pass --ignore-auth` : text, flag: 'ignore-auth' })
+    }
+  }
+  const isSettled = (/** @type {string} */ flag) =>
+    flag in options || (flag === 'site' && options['no-site']) || (/port$/.test(flag) && options.production)
+  const findings = server.findings.filter(({ flag = '' }) => !isSettled(flag))
+  for (const { text } of findings.filter(it => !it.isError)) warn(text)
+  const errors = findings.filter(it => it.isError).map(it => it.text)
+  if (options.site) server.site = { dir: resolve(options.site), place: '--site' }
+  let site = server.site && !options['no-site'] ? resolve(root, server.site.dir) : undefined
+  if (site) watch(site)
+  if (site && !statSync(site, { throwIfNoEntry: false })?.isDirectory()) {
+    const text = `${server.site?.place}: the site's directory ${relative('.', site)} is missing: build it, or pass --site DIR or --no-site`
+    if (options.production) errors.push(text)
+    else warn(text)
+    site = undefined
+  }
+  if (errors.length > 0) throw new Error(errors.join('\n'))
+  const origins = options.origin?.map(it => it === '*' || it) ?? server.origins
+  return { ...server, site, origins, games: options.game?.map(namedGame) ?? server.games }
+}
+
+/** Supplies the entry, the game's module, and the game's own boardgame.io. @param {GameSource} source @param {string} entry @returns {Plugin} */
+const gameModules = ({ path, text }, entry) => ({
+  name: 'game-modules',
+  setup({ onResolve, onLoad, resolve }) {
+    onResolve({ filter: /^match:/ }, it => (it.path === 'match:game' ? { path, suffix: '?game' } : { path: 'rules', namespace: 'match' }))
+    onLoad({ filter: /./, namespace: 'match' }, () => ({ contents: entry, resolveDir: OWN_DIR }))
+    onLoad({ filter: /./, namespace: 'file' }, ({ suffix }) =>
+      suffix === '?game' ? { contents: text, loader: /\.[cm]?ts$/.test(path) ? 'ts' : path.endsWith('.tsx') ? 'tsx' : 'jsx' } : undefined,
+    )
+    onResolve({ filter: /^boardgame\.io\// }, it =>
+      it.resolveDir === OWN_DIR ? resolve(it.path, { kind: it.kind, resolveDir: dirname(path) }) : undefined,
+    )
+  },
+})
+
+/** Bundles each game of a source. @param {typeof import('esbuild')} esbuild @param {GameSource} source @param {string} root @param {Options} options @param {Observer} observer */
+async function bundleGames(esbuild, source, root, { spectators }, { warn, watch }) {
+  const installed = findPackage('boardgame.io/core', [dirname(source.path)])
+  if (!installed) throw new Error(`boardgame.io is not installed: install the project's packages in ${root}`)
+  const { version } = manifestOf(String(packageOf(dirname(installed))))
+  const minor = Number(/^0\.(\d+)\./.exec(version)?.[1])
+  if (!(minor >= 39 && minor <= 50)) throw new Error(`boardgame.io ${version} is not supported: install 0.39 to 0.50`)
+  const games = []
+  const outfile = join(root, 'rules.js')
+  for (let at = 0, count = 1; at < count; at++) {
+    const entry = `import { toMatchRules } from './serve.js'
+      import source from 'match:game'
+      const games = [source].flat()
+      export default Object.assign(toMatchRules(games[${at}], ${JSON.stringify({ minor, spectators })}), { siblings: () => games.length })`
+    const own = { entryPoints: ['match:rules'], plugins: [gameModules(source, entry)], logLevel: /** @type {const} */ ('silent'), outfile }
+    const common = commonOptions([root], undefined, false, own)
+    /** @type {BuildResult} */
+    const result = await esbuild.build(rulesOptions(common, own, () => false)).catch(({ errors, message }) => {
+      const { location, text = message } = errors?.[0] ?? {}
+      const file = location && resolve(root, location.file.replace(/\?game$/, ''))
+      if (file) watch(file)
+      throw new Error(`${file ? `${relative('.', file)}:${location.line}` : source.place}: ${text}`)
+    })
+    const files = ownFilesOf(result.metafile?.inputs ?? {})
+      .map(file => resolve(root, file))
+      .filter(file => dirname(file) !== OWN_DIR && existsSync(file))
+    files.forEach(watch)
+    variableAdviceFor(
+      files.map(file => readText(file, { fatal: false })).join('\n'),
+      common.define ?? {},
+      'write it into the game',
+    ).forEach(warn)
+    try {
+      const inspected = /** @type {import('./advice.js').Inspected} */ (inspectRules(result, outfile))
+      count = inspected.rules.siblings()
+      games.push({ ...inspected, name: inspected.engine.game.name, place: source.place, version, minor, files, result, outfile })
+    } catch (error) {
+      const text = String(/** @type {Error} */ (error)?.message ?? error)
+      throw new Error(`${source.place}: ${text.replace(/^toRules\(\) takes/, 'this must be').replace('src/rules', 'the game')}`)
+    }
+  }
+  return games
+}
+
+/** Returns the directories whose sources may call events. @param {string} root @param {string[]} files The games' own. */
+function projectOf(root, files) {
+  let top = BACKEND.test(basename(root)) ? dirname(root) : root
+  while (files.some(file => !file.includes('node_modules') && relative(top, file).startsWith(`..${sep}`))) top = dirname(top)
+  return [top]
+}
+
+/** Throws if a game cannot be served, and warns if it may not work. @param {Awaited<ReturnType<typeof bundleGames>>[number]} built @param {Options} options @param {Observer['warn']} warn */
+function check({ game, engine, name, place, version, minor }, options, warn) {
+  if (game.minPlayers > SEATS_MAX)
+    throw new Error(`${place}: ${name} needs ${game.minPlayers} players, but a match has at most ${SEATS_MAX}`)
+  if (game.maxPlayers > SEATS_MAX) warn(`${place}: ${name} allows ${game.maxPlayers} players, but a match has at most ${SEATS_MAX}`)
+  if (minor < 43 && engine.hasSecrets && !options['open-hands']) {
+    const problem = `${name} has a playerView, but a client of boardgame.io ${version} asks for a seat's view without credentials`
+    throw new Error(`${place}: ${problem}, so anybody can see any hand. Upgrade to 0.43, or pass --open-hands`)
+  }
+  try {
+    engine.start(game.minPlayers ?? 2, undefined)
+  } catch (error) {
+    if (/the state (must|has)/.test(String(error))) warn(`${place}: ${name} cannot start, because ${/** @type {Error} */ (error).message}`)
+  }
+}
+
+/**
+ * Writes a pack for each game into `out`, or throws and writes nothing.
+ * @param {string[]} paths The servers' files. There may be none with `options.game`.
+ * @param {string} out
+ * @param {Options} options
+ * @param {Observer} observer
+ */
+export async function buildServers(paths, out, options, observer) {
+  const { warn } = observer
+  const settings = settingsOf(options)
+  if (paths.length > 1 && options.game) throw new Error("--game replaces the games of one server's file, not of several")
+  /** @type {{ port?: number, apiPort?: number }} */
+  const ports = {}
+  const packs = []
+  for (const path of paths.length > 0 ? paths.map(it => resolve(it)) : [undefined]) {
+    if (path && !existsSync(path)) throw new Error(`${relative('.', path)}: there is no such file`)
+    const start = dirname(path ?? namedGame(options.game?.[0] ?? '').path)
+    const root = packageOf(start) ?? start
+    const esbuild = await importPackage('esbuild', [OWN_DIR, root], 'the build')
+    const server = await describe(path, root, options, observer)
+    if (packs.length === 0) Object.assign(ports, { port: server.port, apiPort: server.apiPort })
+    const games = []
+    for (const source of server.games) games.push(...(await bundleGames(esbuild, source, root, options, observer)))
+    if (games.length === 0) throw new Error(`${relative('.', String(path))} has no games`)
+    const ruleFiles = games.flatMap(it => it.files)
+    const sources = sourcesIn(options.sources?.map(it => resolve(it)) ?? projectOf(root, ruleFiles), server.site, observer)
+    const code = sources.map(file => boardCodeOf(readText(file, { fatal: false }), ruleFiles.includes(file)))
+    const hasSite = packs.some(it => it.site)
+    if (hasSite && server.site && !options.site) warn(`${server.site} is left out, because a cluster serves one site`)
+    for (const [at, built] of games.entries()) {
+      const { game, engine, name, version, minor } = built
+      check(built, options, warn)
+      const twin = packs.find(it => it.name === name)
+      if (twin) throw new Error(`${built.place}: the name ${name} is also that of the game in ${twin.place}`)
+      callAdviceFor(code, game, engine.game.moveNames).forEach(warn)
+      const calls = callsOf(code, engine.game.moveNames)
+      // No match is rated, so a player may end one if the site does so.
+      if (code.some(it => /(?<!\bctx\??\.)\bevents\W{1,2}endGame\b/.test(it))) calls['events.endGame'] = true
+      const site = at === 0 && !hasSite ? server.site : undefined
+      const { minPlayers, maxPlayers } = game
+      const origins = (minor < 45 && !options.origin) || originsOf(server.origins)
+      const boardgame = { name, version, minPlayers, maxPlayers, origins, matchIds: server.matchIds, ...settings, site: site && true }
+      const manifest = { id: name, version: String(manifestOf(root).version ?? '0.0.0'), rules: 'rules.js', engine: options.engine }
+      packs.push({ ...built, esbuild, root, calls, site, manifest: { ...manifest, assets: site && 'site', boardgame } })
+    }
+  }
+
+  const dirs = packs.map(({ name }, at) => join(out, `${String(at).padStart(3, '0')}-${name.replace(/[^\w-]/g, '_').slice(0, 64)}`))
+  for (const dir of existsSync(out) ? readdirSync(out).map(it => join(out, it)) : []) {
+    const isOurs = existsSync(join(dir, 'pack.json')) && readFileSync(join(dir, 'pack.json'), 'utf8').includes('"boardgame"')
+    if (isOurs && !dirs.includes(dir)) rmSync(dir, { recursive: true })
+  }
+  for (const [at, { esbuild, root, result, outfile, calls, site, manifest }] of packs.entries()) {
+    const path = join(dirs[at], 'rules.js')
+    // The version of a pack must not depend on where this package is.
+    const outputFiles = (result.outputFiles ?? []).map(({ path: from, text, contents, hash }) => ({
+      ...{ contents, hash, path: from.replace(outfile, () => path) },
+      text: text.replaceAll(`// ${relative(root, OWN_DIR)}/`, '// serverv2-boardgame-io/'),
+    }))
+    await writeRules(
+      esbuild,
+      { ...result, outputFiles },
+      path,
+      undefined,
+      { usesStages: true, listsEvents: true, botsCanMove: false },
+      calls,
+    )
+    rmSync(join(dirs[at], 'site'), { force: true })
+    if (site) symlinkSync(site, join(dirs[at], 'site'))
+    replace(join(dirs[at], 'pack.json'), `${JSON.stringify(manifest, null, 2)}\n`)
+  }
+  return { packs: dirs, games: packs.map(it => it.name), site: packs.find(it => it.site)?.site, ...ports }
+}

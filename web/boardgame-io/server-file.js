@@ -1,0 +1,219 @@
+// Reads what a boardgame.io server's file asks for, and names what cannot be carried over. Real ones connect to their
+// production databases as they load, so the file never runs.
+
+/** @import { File, Node } from './syntax.js' */
+/** @import { Evaluator } from './values.js' */
+
+import { bare, bindingOf, changeAt, contains, findImport, isCall, isFunction, moduleOf, placeOf, textOf, usesOf, within } from './syntax.js'
+import { Fields, Named, Unknown } from './values.js'
+
+/** @typedef {{ path: string, text: string, place: string }} GameSource A module that exports a game or a list of them, in place of the file `path`. */
+/** @typedef {{ isError: boolean, text: string, flag?: string }} Finding `flag` settles it. */
+/**
+ * @typedef {object} ServerFile
+ * @property {GameSource[]} games
+ * @property {Finding[]} findings
+ * @property {unknown} [origins]
+ * @property {number} [port]
+ * @property {number} [apiPort]
+ * @property {{ dir: string, place: string }} [site]
+ * @property {{ alphabet: string, length: number }} [matchIds]
+ */
+
+const SERVER = 'boardgame.io/server.Server()'
+const STATIC = 'koa-static()'
+const LOGIN = /^(authenticate|generate)Credentials$/
+const DECISION = /^(If|Throw)Statement$|^(Conditional|Logical)Expression$/
+/** Files that are searched for the call of `Server`. */
+const FILES_MAX = 200
+const QUOTE_CHARS = 60
+const NOTES = {
+  db: '`db` is ignored: the cluster stores the matches, and does not import earlier ones. --keep sets their expiry',
+  transport: '`transport` is ignored: the nodes share their sockets themselves',
+  https: '`https` is ignored: give the nodes a certificate, or put them behind a proxy',
+}
+
+/** @param {Node} node */
+function quote(node) {
+  const text = textOf(node).replace(/\s+/g, ' ')
+  return `\`${text.length > QUOTE_CHARS ? `${text.slice(0, QUOTE_CHARS)}…` : text}\``
+}
+
+/** Returns the names of the files and packages that a file imports. @param {File} file @returns {string[]} */
+export const importsOf = ({ nodes }) =>
+  nodes.flatMap(it => (it.source ?? (it.callee?.name === 'require' ? it.arguments[0] : undefined))?.value ?? [])
+
+/** Follows a variable that never changes to its value's expression. @param {Node} node @returns {Node} */
+function followed(node) {
+  const id = bindingOf(bare(node))
+  return id?.parent.init && id.parent.id === id && !usesOf(id).some(changeAt) ? bare(id.parent.init) : bare(node)
+}
+
+class Reader {
+  /** @type {ServerFile} */
+  result = { games: [], findings: [] }
+  /** What has been named as a whole. @type {Node[]} */
+  #named = []
+
+  /** @param {Evaluator} values */
+  constructor(values) {
+    this.values = values
+  }
+
+  /** @param {Node} node @param {string} text @param {{ isError?: boolean, flag?: string }} [more] */
+  #report(node, text, { isError = false, flag } = {}) {
+    this.result.findings.push({ isError, text: `${placeOf(node)}: ${text}`, flag })
+  }
+
+  /** @param {Node} node @param {string} what */
+  #reportLogin(node, what) {
+    const advice = 'Pass --ignore-auth to let anybody join. With API_SECRET on the nodes, only your own backend can call the lobby'
+    this.#report(node, `${what}, and no such check can run here. ${advice}`, { isError: true, flag: 'ignore-auth' })
+  }
+
+  /** @param {Node} node */
+  #nameOf(node) {
+    const value = this.values.attempt(node)
+    return value instanceof Named ? value.name : ''
+  }
+
+  /** Returns a valid value, or else reports its flag. @param {Node | undefined} node @param {string} flag @param {(value: any) => boolean} isValid @param {boolean} [isError] */
+  #setting(node, flag, isValid, isError = true) {
+    try {
+      const value = node && this.values.known(node)
+      if (value === undefined || isValid(value)) return value
+      throw new Unknown(node)
+    } catch (error) {
+      if (!(error instanceof Unknown)) throw error
+      const cause = contains(node, error.node) ? '' : ` (because of ${placeOf(error.node)})`
+      this.#report(node, `cannot tell the value of ${quote(node)}${cause} without running it: pass --${flag}`, { isError, flag })
+      return undefined
+    }
+  }
+
+  /** @param {Node | undefined} node @param {string} flag */
+  #port(node, flag) {
+    const port = this.#setting(node, flag, it => /^\d+$/.test(it) && it < 65_536, false)
+    return port === undefined ? undefined : Number(port)
+  }
+
+  /** Returns an object's members. One that cannot be read whole may have a login check. @param {Node | undefined} node @returns {Fields} */
+  #options(node) {
+    const value = node ? (this.values.attempt(node) ?? new Fields()) : new Fields()
+    const unread = value instanceof Fields ? value.open : node
+    if (unread) this.#reportLogin(unread, `${quote(unread)} may add a login check to the server's options`)
+    return value instanceof Fields ? value : new Fields()
+  }
+
+  /** @param {string} path */
+  read(path) {
+    const { values } = this
+    const files = new Set([values.read(path)])
+    /** @type {Node[]} */
+    let calls = []
+    for (const file of files) {
+      calls = file.nodes.filter(it => isCall(it) && `${this.#nameOf(it.callee)}()` === SERVER && values.isReached(it) !== false)
+      if (calls.length > 0 || files.size > FILES_MAX) break
+      for (const found of importsOf(file).flatMap(name => findImport(name, file) ?? [])) files.add(values.read(found))
+    }
+    const [call, second] = calls
+    if (!call) throw new Error(`${placeOf(values.read(path).program)}: found no call of Server from boardgame.io/server`)
+    if (second) this.#report(second, 'this is a second server. Give each a file of its own', { isError: true })
+    this.#readServer(call)
+    for (const node of [...files].flatMap(it => it.nodes)) if (!this.#named.some(it => contains(it, node))) this.#readUse(node)
+    // Whatever the conditions around it are here, they may hold in production.
+    for (const { nodes } of values.files.values()) {
+      const check = nodes.find(it => LOGIN.test(it.type === 'StringLiteral' ? it.value : it.name))
+      if (check) this.#reportLogin(check, `${quote(check)} belongs to a login check`)
+    }
+    return this.result
+  }
+
+  /** @param {Node} call */
+  #readServer(call) {
+    const options = this.#options(call.arguments[0])
+    const list = options.get('games')
+    const { elements = [list] } = list ? followed(list) : {}
+    for (const element of elements.map((/** @type {Node} */ it) => (it?.type === 'SpreadElement' ? it.argument : it))) {
+      const text = element && moduleOf(element, call)
+      if (text) this.result.games.push({ path: element.file.path, text, place: placeOf(element) })
+      else
+        this.#report(element ?? call, 'cannot tell the games without running the file: pass --game FILE#EXPORT', {
+          isError: true,
+          flag: 'game',
+        })
+    }
+    const isOrigin = (/** @type {unknown} */ it) => !it || it === true || typeof it === 'string' || it instanceof RegExp
+    const origins = options.get('apiOrigins') ?? options.get('origins')
+    this.result.origins = this.#setting(origins, 'origin', it => [it].flat(Infinity).every(isOrigin))
+    for (const [key, note] of Object.entries(NOTES)) if (options.has(key)) this.#report(options.get(key), note)
+    const transport = options.has('transport') && this.values.attempt(options.get('transport'))
+    // Earlier versions take the check as an option of their transport, and a subclass can have any.
+    if (transport && (transport.name !== 'boardgame.io/server.SocketIO()' || this.#options(transport.call.arguments[0]).has('auth')))
+      this.#reportLogin(options.get('transport'), 'this transport may check logins')
+    this.#readIds(options.get('uuid'))
+  }
+
+  /** @param {Node | undefined} node */
+  #readIds(node) {
+    if (!node) return
+    const { name, call } = this.values.attempt(node) ?? {}
+    const [alphabet, length] =
+      name === 'nanoid.customAlphabet()' ? call.arguments.map((/** @type {Node} */ it) => this.values.attempt(it)) : []
+    if (typeof alphabet === 'string' && Number.isInteger(length)) this.result.matchIds = { alphabet, length }
+    else this.#report(node, '`uuid` is ignored: pass --match-ids ALPHABET:LENGTH for ids of another form', { flag: 'match-ids' })
+  }
+
+  /** Reads a node, if it does something with the server. @param {Node} node */
+  #readUse(node) {
+    const target = isCall(node) ? node.callee : node.type === 'AssignmentExpression' && node.left.object && node.left
+    if (!target) return
+    if (node.left && textOf(target) === 'process.env.API_SECRET') return this.#reportLogin(node, 'this sets a secret for the lobby')
+    const [before, member] = this.#nameOf(target).split(SERVER)
+    const isHandedOn = () => before !== 'console.log' && node.arguments?.some((/** @type {Node} */ it) => isPart(this.#nameOf(it)))
+    const isPart = (/** @type {string} */ name) => name.startsWith(SERVER) && /^(\.\w+)*$/.test(name.slice(SERVER.length))
+    if (member === undefined ? !isHandedOn() : /^\.kill$|^\.run\(\)\.(then|catch|finally)/.test(member)) return
+    if (member === '.run') return this.#readRun(node)
+    if (member === '.app.use' && node.arguments?.[0] && this.#readSite(node.arguments[0])) return
+    this.#named.push(node)
+    if (member?.startsWith('.auth')) this.#reportLogin(node, `${quote(node)} belongs to a login check`)
+    else if (member?.startsWith('.db')) this.#report(node, `${quote(node)} does not run. Idle matches expire, as --keep sets`)
+    else this.#report(node, `${quote(node)} does not run. Any route or login check in it is missing`)
+  }
+
+  /** @param {Node} call */
+  #readRun(call) {
+    const [first] = call.arguments
+    const isObject = first && this.values.attempt(first) instanceof Fields
+    const config = this.#options(isObject ? first : undefined)
+    const lobby = this.#options(config.get('lobbyConfig'))
+    if (this.values.isReached(call) === false) return
+    this.result.port = this.#port(isObject ? config.get('port') : first, 'port')
+    this.result.apiPort = this.#port(lobby.get('apiPort'), 'api-port')
+    this.#readIds(lobby.get('uuid'))
+  }
+
+  /** Returns whether a middleware only serves files. @param {Node} node */
+  #readSite(node) {
+    const { name, call } = this.values.attempt(node) ?? {}
+    if (name !== STATIC) {
+      const parts = isFunction(bare(node)) ? within(node) : []
+      // The usual fallback to index.html.
+      const isFallback =
+        parts.some(it => it.value === 'index.html' || it.value === '/index.html') &&
+        parts.some(it => isCall(it) && this.#nameOf(it) === STATIC)
+      return isFallback && !parts.some(it => DECISION.test(it.type))
+    }
+    if (this.values.isReached(node) === false) {
+      this.#report(node, 'the site is left out, because its condition is false here. To serve it, pass --site DIR', { flag: 'site' })
+      return true
+    }
+    if (this.result.site) return false
+    const dir = this.#setting(call.arguments[0], 'site', it => typeof it === 'string')
+    if (dir !== undefined) this.result.site = { dir, place: placeOf(node) }
+    return true
+  }
+}
+
+/** @param {Evaluator} values @param {string} path @returns {ServerFile} */
+export const readServerFile = (values, path) => new Reader(values).read(path)
