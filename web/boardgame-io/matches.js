@@ -196,7 +196,7 @@ function projectOf(root, files) {
 }
 
 /** Throws if a game cannot be served, and warns if it may not work. @param {Awaited<ReturnType<typeof bundleGames>>[number]} built @param {Options} options @param {Observer['warn']} warn */
-function check({ game, engine, name, place, version, minor }, options, warn) {
+function check({ game, engine, warned, name, place, version, minor }, options, warn) {
   if (game.minPlayers > SEATS_MAX)
     throw new Error(`${place}: ${name} needs ${game.minPlayers} players, but a match has at most ${SEATS_MAX}`)
   if (game.maxPlayers > SEATS_MAX) warn(`${place}: ${name} allows ${game.maxPlayers} players, but a match has at most ${SEATS_MAX}`)
@@ -206,9 +206,11 @@ function check({ game, engine, name, place, version, minor }, options, warn) {
   }
   try {
     engine.start(game.minPlayers ?? 2, undefined)
-  } catch (error) {
-    if (/the state (must|has)/.test(String(error))) warn(`${place}: ${name} cannot start, because ${/** @type {Error} */ (error).message}`)
+  } catch {
+    // It may need setupData, or another number of players.
   }
+  const [loss] = warned ?? []
+  if (loss) warn(`${place}: ${loss}`)
 }
 
 /**

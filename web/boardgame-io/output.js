@@ -56,7 +56,7 @@ export function inspectRules({ outputFiles = [] }, path) {
   let inspected
   const serverv2Inspect = (/** @type {Inspected} */ it) => void (inspected = it)
   // What a game prints is of no use here.
-  const quiet = { ...console, log() {}, info() {}, debug() {} }
+  const quiet = { ...console, log() {}, info() {}, debug() {}, warn() {} }
   // Like the server, this has no timers, `process` or `window`.
   const globals = { console: quiet, crypto: globalThis.crypto, performance, structuredClone, TextEncoder, TextDecoder, serverv2Inspect }
   const { text } = /** @type {OutputFile} */ (outputFiles.find(file => file.path === path))

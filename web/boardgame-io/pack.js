@@ -8,6 +8,16 @@ const VALUES_MAX = 50_000
 
 /** @typedef {[path: (string | number)[], value: string]} Special A value that JSON lacks. */
 
+/** @param {string} text */
+let onLoss = text => {
+  throw new TypeError(`the state must be plain data, but ${text}`)
+}
+
+/** Makes `pack` leave out functions and methods, as a database does, and report them. @param {(text: string) => void} report */
+export function tolerateLosses(report) {
+  onLoss = report
+}
+
 /** Whether an object is fully described by its own properties. @param {object} object */
 function isData(object) {
   const prototype = Object.getPrototypeOf(object)
@@ -28,7 +38,9 @@ export function pack(root) {
     if ((left -= length) < 0) throw new RangeError(`the state has more than ${VALUES_MAX} values`)
     if (keys !== null && !isData(parent)) {
       if (parent instanceof Date) return void special.push([[...path], `@${parent.getTime()}`])
-      throw new TypeError(`the state must be plain data, but "${path.at(-1)}" is an instance of ${parent.constructor?.name}`)
+      onLoss(`"${path.at(-1)}" is an instance of ${parent.constructor?.name}`)
+      // The paths of its members may not be those of its JSON.
+      if (parent.toJSON) return
     }
     for (let at = 0; at < length; at++) {
       const key = keys === null ? at : keys[at]
@@ -39,7 +51,7 @@ export function pack(root) {
       path.push(key)
       if (type === 'object') visit(value)
       else if (type === 'number' || type === 'undefined') special.push([[...path], value === 0 ? '-0' : String(value)])
-      else throw new TypeError(`the state must be plain data, but "${key}" is a ${type}`)
+      else onLoss(`"${key}" is a ${type}`)
       path.pop()
     }
   }

@@ -9,11 +9,13 @@ import { boardCalls } from './board.js'
 import { checkGame, stylesOf } from './check.js'
 import { partOf } from './log.js'
 import { Engine, playersOf, positionOf, Refusal } from './match.js'
+import { tolerateLosses } from './pack.js'
 
 /** @typedef {number | null} Viewer A seat, or a spectator. */
 /** @typedef {{ type: string, name?: string, args?: string, stateID: number }} Sent A client's action. `args` is JSON. */
 /** @typedef {(shown: unknown, views: unknown[], state: unknown) => string | null} FindSecret Returns the path of what a seat may not know. */
 
+const WARNINGS_MAX = 20
 /** The only types that reach the reducer. Others, such as `RESET`, would replace the state. */
 const ACTIONS = new Map([
   ['MAKE_MOVE', 'moves.'],
@@ -31,7 +33,9 @@ export function toMatchRules(game, { minor, spectators }) {
   const engine = new Engine(own, JSON.parse(boardCalls), minor < 43 ? { seed: '0' } : undefined)
   /** @type {Set<string>} */
   const warned = new Set()
-  const warnOnce = (/** @type {string} */ text) => warned.has(text) || (warned.add(text), console.warn(text))
+  const warnOnce = (/** @type {string} */ text) => warned.has(text) || warned.size >= WARNINGS_MAX || (warned.add(text), console.warn(text))
+  // A client only ever gets JSON, so most games that have such values never call them.
+  tolerateLosses(text => warnOnce(`the state is stored as JSON, and so loses methods and functions: ${text}`))
 
   /** Returns the position that a spectator may see, if any. @param {Match} match @param {(playerID: string) => string} seen @param {FindSecret} findSecret */
   function guarded(match, seen, findSecret) {
@@ -119,6 +123,6 @@ export function toMatchRules(game, { minor, spectators }) {
     end: () => ({ undecided: true }),
   }
   // The build defines this function, to inspect the game.
-  Reflect.get(globalThis, 'serverv2Inspect')?.({ game, options: {}, engine, rules, styles: stylesOf(game) })
+  Reflect.get(globalThis, 'serverv2Inspect')?.({ game, options: {}, engine, rules, warned, styles: stylesOf(game) })
   return rules
 }

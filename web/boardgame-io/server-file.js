@@ -4,7 +4,7 @@
 /** @import { File, Node } from './syntax.js' */
 /** @import { Evaluator } from './values.js' */
 
-import { bare, bindingOf, changeAt, contains, findImport, isCall, isFunction, moduleOf, placeOf, textOf, usesOf, within } from './syntax.js'
+import { bare, bindingOf, changeAt, contains, isCall, isFunction, moduleOf, placeOf, textOf, usesOf, within } from './syntax.js'
 import { Fields, Named, Unknown } from './values.js'
 
 /** @typedef {{ path: string, text: string, place: string }} GameSource A module that exports a game or a list of them, in place of the file `path`. */
@@ -114,7 +114,7 @@ class Reader {
     for (const file of files) {
       calls = file.nodes.filter(it => isCall(it) && `${this.#nameOf(it.callee)}()` === SERVER && values.isReached(it) !== false)
       if (calls.length > 0 || files.size > FILES_MAX) break
-      for (const found of importsOf(file).flatMap(name => findImport(name, file) ?? [])) files.add(values.read(found))
+      for (const found of importsOf(file).flatMap(name => values.readImport(name, file) ?? [])) files.add(found)
     }
     const [call, second] = calls
     if (!call) throw new Error(`${placeOf(values.read(path).program)}: found no call of Server from boardgame.io/server`)

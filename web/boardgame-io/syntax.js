@@ -33,7 +33,7 @@ export const within = node => node.file.nodes.filter((/** @type {Node} */ it) =>
 /** @param {(text: string, options: object) => any} parse @param {string} path @returns {File} */
 export function parseFile(parse, path) {
   const text = path.endsWith('.json') ? `module.exports = ${readText(path)}` : readText(path)
-  const plugins = [...(/\.[cm]?ts$/.test(path) ? [] : ['jsx']), ...(/\.[cm]?tsx?$/.test(path) ? ['typescript'] : [])]
+  const plugins = ['decorators-legacy', ...(/\.[cm]?ts$/.test(path) ? [] : ['jsx']), ...(/\.[cm]?tsx?$/.test(path) ? ['typescript'] : [])]
   /** @type {File} */
   const file = { path, text, program: undefined, nodes: [] }
   try {
@@ -62,6 +62,7 @@ export function declarerOf(node) {
     return declarerOf(parent)
   if (parent.type === 'ObjectProperty')
     return parent.value === node && parent.parent.type === 'ObjectPattern' ? declarerOf(parent) : undefined
+  if (parent.type === 'TSEnumMember') return undefined
   const isImport = parent.type.startsWith('Import') && parent.local === node
   return isImport || parent.id === node || parent.param === node || parent.params?.includes(node) ? parent : undefined
 }

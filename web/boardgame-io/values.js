@@ -80,6 +80,16 @@ export class Evaluator {
     return this.files.getOrInsertComputed(name, () => parseFile(this.parse, name))
   }
 
+  /** Returns an imported file, unless it is missing or has a syntax that only its own build knows. @param {string} name @param {File} from */
+  readImport(name, from) {
+    try {
+      const found = findImport(name, from)
+      return found ? this.read(found) : undefined
+    } catch {
+      return undefined
+    }
+  }
+
   /** Returns a value, or its `Unknown`. @param {Node} node @returns {any} */
   attempt(node) {
     try {
@@ -295,10 +305,10 @@ export class Evaluator {
     const name = String(this.known(source))
     if (!name.startsWith('.'))
       return new Named(name.replace(/^node:/, '').replace(/^(boardgame\.io\/)(dist\/(cjs\/)?)?(\w+)(\.js)?$/, '$1$4'))
-    const found = findImport(name, source.file)
+    const found = this.readImport(name, source.file)
     if (!found) throw new Unknown(source)
     const fields = new Fields()
-    for (const node of this.read(found).nodes) {
+    for (const node of found.nodes) {
       const target = node.type === 'AssignmentExpression' ? node.file.text.slice(node.left.start, node.left.end) : ''
       if (target === 'module.exports') return this.valueOf(node.right)
       const [, key] = /^(?:module\.)?exports\.(\w+)$/.exec(target) ?? []

@@ -87,3 +87,11 @@ test('the state and the answer do not grow with the moves, also with undo', asyn
   for (let move = 0; move < 300; move++) sizes.push(JSON.stringify(await match.send(0, 'MAKE_MOVE', 'add')).length)
   assert.ok(sizes.at(-1) < 1.05 * sizes[30], String([sizes[30], sizes.at(-1)]))
 })
+
+test('instances and functions in G become data, with a warning', async () => {
+  const game = `class Card { rank = 7; beats() {} }
+    export default { setup: () => ({ card: new Card(), score() {} }), moves: { raise({ G }) { G.card.rank++ } } }`
+  const { packs, warnings } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
+  assert.match(String(warnings), /^server.js:3: .*"card" is an instance of Card$/)
+  assert.deepEqual((await (await localMatch(packs[0])).send(0, 'MAKE_MOVE', 'raise')).views[0].G, { card: { rank: 8 } })
+})

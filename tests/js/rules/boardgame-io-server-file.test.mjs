@@ -53,7 +53,9 @@ test('a TypeScript file gives its games, ports, origins, ids and site, and neith
 test('CommonJS is followed from a loader to the server, with a list that grows', async () => {
   const { games, port, sections } = await buildSite(site({
     'server.js': "require = require('esm')(module)\nmodule.exports = require('./src/app')",
+    'src/flow.js': 'exports.start = (at: ?number) => {}',
     'src/app.js': `const lib = require('boardgame.io/dist/cjs/server')
+      require('./flow').start()
       const games = [require('../game.js').default]
       games.push({ moves: { wait() {} } })
       const options = { games, origins: 'https://a.example' }
