@@ -10,6 +10,7 @@ mod battles;
 mod cluster;
 mod games;
 pub mod levels;
+mod matches;
 mod matchmaking;
 mod random;
 mod table;

@@ -174,6 +174,8 @@ table! { |d|
         7 RecordTurn = d.record_turn()?;
         1 SetHoliday { player: d.player(), ms: d.or_wrong(d.of([0, DAY_MS, 2 * DAY_MS]), u64::MAX) };
         3 Tick {};
+        1 CreateMatch = d.create_match()?;
+        6 ChangeMatch = d.change_match()?;
     }
     Backend {
         10 StartBattle = d.start_battle()?;

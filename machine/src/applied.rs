@@ -59,6 +59,8 @@ pub enum Reply {
     Posted(Posted),
     /// The battle that a backend has asked for.
     Started(Started),
+    /// The match of a boardgame.io game.
+    InMatch(InMatch),
 }
 
 impl fmt::Display for Reply {
@@ -91,6 +93,8 @@ impl fmt::Display for Reply {
             Self::Posted(Posted { room: Some(room), .. }) => write!(f, "paired in {room}"),
             Self::Started(Started { room, is_new: true }) => write!(f, "started {room}"),
             Self::Started(Started { room, is_new: false }) => write!(f, "had started {room}"),
+            Self::InMatch(InMatch { id, seat: None }) => write!(f, "match {id:?}"),
+            Self::InMatch(InMatch { id, seat: Some(seat) }) => write!(f, "seat {seat} in {id:?}"),
         }
     }
 }
@@ -209,6 +213,15 @@ pub struct Started {
     pub is_new: bool,
 }
 
+/// Reply to a command about a match.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InMatch {
+    /// The match's id, or that of the next match for a request to play again.
+    pub id: Arc<str>,
+    /// The seat that a join has taken.
+    pub seat: Option<u8>,
+}
+
 /// Error returned when a reply has another command's type. It means that the Raft log and the caller disagree about a
 /// request id, which is a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -249,6 +262,7 @@ replies! {
     InPrivateRoom,
     Posted,
     Started,
+    InMatch,
 }
 
 /// An applied entry, as delivered to subscribers of the effect feed.

@@ -16,6 +16,7 @@ use crate::clock::LogTime;
 use crate::commands::CommandHandler;
 use crate::ids::{FamilyId, PrivateRoomCode, RoomId, SessionKey};
 use crate::limits::ROOM_AGE_MAX_MS;
+use crate::matches;
 use crate::packs::uploads;
 use crate::rejection::Rejection;
 use crate::results::ResultsWriter;
@@ -149,6 +150,7 @@ impl CommandHandler for Tick {
         machine.fire_timers(ctx);
         ResultsWriter(ctx.records).expire(ctx.now);
         uploads::expire(ctx.records, ctx.now);
+        matches::store::expire(ctx.records, ctx.now);
         Ok(Done)
     }
 }

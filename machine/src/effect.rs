@@ -11,6 +11,7 @@ use std::sync::Arc;
 use crate::battles::input::{BattleSetup, Digest, NumberedInput};
 use crate::battles::outcome::Outcome;
 use crate::ids::{NodeId, PlayerId, RoomId, SessionKey, SocketId, TokenId};
+use crate::matches::MatchKey;
 use crate::private_rooms::PrivateRoomChanged;
 use crate::reports::ReportMessages;
 use crate::seats::{Seat, Seats};
@@ -231,6 +232,20 @@ pub enum Effect {
         /// The player.
         player: PlayerId,
     },
+    /// A boardgame.io game's match was created, changed or removed.
+    MatchChanged {
+        /// The match.
+        key: MatchKey,
+    },
+    /// A player of such a match has sent a message.
+    MatchChat {
+        /// The match.
+        key: MatchKey,
+        /// Its id.
+        id: Arc<str>,
+        /// The message, as JSON.
+        message: Arc<str>,
+    },
 }
 
 impl fmt::Display for Effect {
@@ -308,6 +323,8 @@ impl fmt::Display for Effect {
             Self::TokensRevoked { token, .. } => write!(f, "tokens-revoked {token}"),
             Self::PlayerVerified { player } => write!(f, "player-proved {player}"),
             Self::PlayerErased { player } => write!(f, "player-erased {player}"),
+            Self::MatchChanged { key } => write!(f, "match-changed {key}"),
+            Self::MatchChat { key, .. } => write!(f, "match-chat {key}"),
         }
     }
 }

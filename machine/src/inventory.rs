@@ -36,5 +36,7 @@ impl Inventory {
             totals.push(("reports", span(Counter::FirstReport, Counter::NextReport)));
         }
         totals
+            .extend(Some(("boardgame.io matches", count(Counter::Matches))).filter(|it| it.1 > 0));
+        totals
     }
 }

@@ -67,6 +67,7 @@
 //! | 15 | 0.7.0 | [`ChangePrivateRoom`](crate::ChangePrivateRoom): a removal can be undone, and a room goes on without its absent host ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | [`RecordTurn`](crate::RecordTurn): the row keeps the news that a player has not answered ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | [`OfferGames`](crate::OfferGames), [`ChangeGames`](crate::ChangeGames): a cluster has several games ([`DEFAULTS_LEVEL`]) |
+//! | 15 | 0.7.0 | [`CreateMatch`](crate::CreateMatch), [`ChangeMatch`](crate::ChangeMatch): matches of boardgame.io games ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | the other safe defaults that nodes of 0.6.0 would not keep ([`DEFAULTS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that

@@ -80,6 +80,7 @@
 //! | `starts` | what these five ways to start a battle share: their rules, blocks, seating and links |
 //! | `battles` | rooms, inputs, the presence of players, spectators, coordinators and the end |
 //! | `scripted` | the steps and checkpoints of scripted battles |
+//! | `matches` | matches of boardgame.io games, which have neither rooms nor accounts |
 //! | `results` | the result record of each ended battle |
 //! | `ratings` | ratings and leaderboards |
 //! | `reports` | battle reports and statistics |
@@ -122,6 +123,7 @@ mod ids;
 mod inventory;
 mod levels;
 pub mod limits;
+mod matches;
 mod networks;
 mod nodes;
 mod ord_map;
@@ -150,8 +152,8 @@ pub use accounts::AccountsLocation;
 pub use accounts::codes::{CodeLimits, Purpose};
 pub use accounts::external_ids::{external_id, linked_player};
 pub use applied::{
-    Abandoned, Applied, AppliedEntry, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted,
-    Queued, Reply, Started, Swept, TokenPair, UnexpectedReply,
+    Abandoned, Applied, AppliedEntry, Done, Ended, InMatch, InPrivateRoom, Issued, Numbered,
+    Opened, Posted, Queued, Reply, Started, Swept, TokenPair, UnexpectedReply,
 };
 pub use backend::{Assignment, AssignmentsView};
 pub use bans::{Ban, BanTarget, BansView};
@@ -185,6 +187,10 @@ pub use ids::{
 };
 pub use inventory::Inventory;
 pub use levels::{DEFAULTS_LEVEL, FIRST_LEVEL, LATEST_LEVEL, SERVED_LEVEL_MIN};
+pub use matches::store::{MatchPart, MatchesView};
+pub use matches::{
+    Credential, Match, MatchKey, MatchPosition, MatchRejection, MatchSeat, MatchWebhook, SeatProof,
+};
 pub use networks::{InvalidNetwork, Network};
 pub use nodes::view::{NodeTable, NodeView};
 pub use packs::assets::{ASSET_CHUNK_BYTES, Asset, AssetList, AssetsView};

@@ -298,6 +298,23 @@ pub const WEBHOOKS_MAX: u64 = 1_000_000;
 /// Maximum number of events that one command removes from the outbox.
 pub const WEBHOOKS_REMOVED_MAX: usize = 1_000;
 
+/// Maximum number of stored matches of boardgame.io games. A further one is rejected.
+pub const MATCHES_MAX: u64 = 1_000_000;
+/// Maximum size of a match's id. A longer one is rejected.
+pub const MATCH_ID_BYTES_MAX: usize = 256;
+/// Maximum size of a move's arguments, of a match's `setupData` and of its result. A larger one is rejected.
+pub const MATCH_VALUE_BYTES_MAX: usize = 64 * 1024;
+/// Maximum size of a seat's name, of its data, and of a chat message in a match. A larger one is rejected.
+pub const MATCH_TEXT_BYTES_MAX: usize = 4 * 1024;
+/// Maximum number of moves in a match. Further ones are rejected, and the match stays.
+pub const MATCH_MOVES_MAX: u32 = 20_000;
+/// Maximum size of a match's log, with the same outcome.
+pub const MATCH_LOG_BYTES_MAX: u32 = 8 * 1024 * 1024;
+/// Time after which a match expires if nobody has joined or moved.
+pub const UNUSED_MATCH_MS: u64 = 24 * 3_600_000;
+/// Maximum number of matches that one tick examines for expiry. The next tick goes on.
+pub const MATCHES_EXPIRED_MAX: usize = 16;
+
 /// Maximum number of reports. A new one evicts the oldest, or is not written if that report's battle is still running.
 pub const REPORTS_MAX: u64 = 10_000_000;
 /// Maximum number of ended battles whose reports wait to be written to the external database. At the limit, new battles

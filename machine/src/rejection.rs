@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::RoomId;
+use crate::matches::MatchRejection;
 use crate::private_rooms::PrivateRoomRejection;
 use crate::seats::Seat;
 
@@ -151,6 +152,15 @@ pub enum Rejection {
     /// The default game would be a retired one.
     #[error("the default game cannot be retired: make another game the default first")]
     DefaultGameRetired,
+    /// The match does not allow it.
+    #[error("{0}")]
+    Match(MatchRejection),
+}
+
+impl From<MatchRejection> for Rejection {
+    fn from(rejection: MatchRejection) -> Self {
+        Self::Match(rejection)
+    }
 }
 
 impl From<PrivateRoomRejection> for Rejection {
@@ -222,6 +232,7 @@ impl Rejection {
             Self::GameUnknown => "GAME_UNKNOWN",
             Self::TooManyGames => "TOO_MANY_GAMES",
             Self::DefaultGameRetired => "DEFAULT_GAME_RETIRED",
+            Self::Match(rejection) => rejection.code(),
         }
     }
 }

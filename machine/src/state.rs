@@ -207,6 +207,7 @@ impl Machine {
             .chain(self.next_upload_expiry(records))
             .chain(crate::timers::next(records))
             .chain(crate::results::ResultsView::new(records).next_expiry())
+            .chain(crate::matches::store::MatchesView::new(records).next_due())
             .min()
     }
 

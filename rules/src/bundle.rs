@@ -38,6 +38,9 @@ pub struct Bundle {
     /// The name of the engine, unless that is [`QUICKJS`]. Set it with [`Bundle::with_engine`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nodejs: Option<String>,
+    /// The manifest's section `boardgame` as JSON, if the game serves that protocol. Set it with [`Bundle::with_boardgame`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boardgame: Option<String>,
 }
 
 /// The smallest and the largest number of seats.
@@ -101,14 +104,24 @@ impl Bundle {
         Self { look: Some(look.into()), ..self.with_hash("look", Sha256::new_with_prefix(look)) }
     }
 
+    /// Adds the manifest's section `boardgame`, in the same way.
+    pub fn with_boardgame(self, section: String) -> Self {
+        let hash = Sha256::new_with_prefix(&section);
+        Self { boardgame: Some(section), ..self.with_hash("boardgame", hash) }
+    }
+
     /// Adds the hash of the look's assets, in the same way. The assets themselves are not part of a bundle.
     pub fn with_assets(self, hash: Sha256) -> Self {
         self.with_hash("assets", hash)
     }
 
-    /// Whether the look has at least one asset.
+    /// Whether the look or the site has at least one asset.
     pub fn has_assets(&self) -> bool {
-        let last_line = self.look.as_ref().and_then(|_| self.source.rsplit('\n').next());
+        let last_line = self
+            .source
+            .rsplit('\n')
+            .next()
+            .filter(|_| self.look.is_some() || self.boardgame.is_some());
         let hash = last_line.and_then(|line| line.strip_prefix("// assets "));
         hash.is_some_and(|hash| hash != hex(Sha256::new()))
     }

@@ -32,6 +32,7 @@ pub mod record;
 pub mod result_codec;
 pub mod rng;
 mod runner;
+mod serve;
 mod step;
 mod trace;
 mod usage;

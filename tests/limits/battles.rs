@@ -7,10 +7,11 @@ use serverv2_battle::replica::SEAT_OPTIONAL_INPUTS_MAX;
 use serverv2_machine::limits::{
     ADDED_TIME_MAX_MS, ADJUSTMENTS_MAX, BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX,
     CODE_RESEND_MS, CODE_TRIES_MAX, CODE_WINDOWS_MAX, CODES_MAX, CORRESPONDENCE_PER_PLAYER_MAX,
-    EXTERNAL_ID_BYTES_MAX, HOLIDAY_MAX_MS, INPUTS_MAX, LOGINS_PER_PLAYER_MAX, OLDER_SOCKETS_MAX,
-    OPTIONS_BYTES_MAX, PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_MAX,
-    PRIVATE_ROOMS_PER_PLAYER_MAX, REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SECRET_IDS_MAX,
-    SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
+    EXTERNAL_ID_BYTES_MAX, HOLIDAY_MAX_MS, INPUTS_MAX, LOGINS_PER_PLAYER_MAX, MATCH_ID_BYTES_MAX,
+    MATCH_LOG_BYTES_MAX, MATCH_MOVES_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX,
+    OLDER_SOCKETS_MAX, OPTIONS_BYTES_MAX, PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
+    PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX, REFERENCE_BYTES_MAX, REVOCATIONS_MAX,
+    ROOMS_MAX, SECRET_IDS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
 use serverv2_service::rules_calls::{CALLS_PER_PACK_MAX, CHECK_WAIT_MAX};
 use serverv2_service::spectators::replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
@@ -36,6 +37,11 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Time for which such a check waits", time(CHECK_WAIT_MAX), "none", "the request fails, and can be repeated"),
         ("Sessions of a player", count(SESSIONS_PER_PLAYER_MAX), "one per tab and device", "the client is disconnected"),
         ("Correspondence battles of a player, and requests for them", count(CORRESPONDENCE_PER_PLAYER_MAX), "five to twenty", "`GAMES_FULL`"),
+        ("Id of a boardgame.io match", bytes(MATCH_ID_BYTES_MAX), "11", "it is not created"),
+        ("Its `setupData`, or a move's arguments", bytes(MATCH_VALUE_BYTES_MAX), "under 1 KB", "400; the move is refused"),
+        ("A name, `data` or chat message in it", bytes(MATCH_TEXT_BYTES_MAX), "a few words", "400; the message is dropped"),
+        ("Its moves", count(MATCH_MOVES_MAX), "a few hundred", "further ones are refused"),
+        ("Its log", bytes(MATCH_LOG_BYTES_MAX), "200 bytes per move", "further moves are refused"),
         ("External id of a player", bytes(EXTERNAL_ID_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),
         ("Reference of a battle", bytes(REFERENCE_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),
         ("Time that one request adds to a clock", time(Duration::from_millis(ADDED_TIME_MAX_MS.into())), "a minute, or a few days", "400 `VALIDATION_ERROR`"),
@@ -70,6 +76,7 @@ pub(super) fn cluster() -> Vec<LimitRow> {
             "the oldest is forgotten until it becomes the newest"),
         ("Players in the matchmaking queue", count(TICKETS_MAX), "each waits a few seconds", "`Failed to add to matchmaking queue`"),
         ("Battles", count(ROOMS_MAX), "one per two players", "players wait until a battle ends"),
+        ("Stored boardgame.io matches", count(MATCHES_MAX), "those of 30 days", "400"),
         ("Private rooms", count(PRIVATE_ROOMS_MAX), "one per two players", "`INTERNAL_ERROR` `创建房间失败`"),
         ("Private rooms in which a player has sessions", count(PRIVATE_ROOMS_PER_PLAYER_MAX), "one", "`INTERNAL_ERROR` `创建房间失败`"),
         ("Verification codes sent in the last 10 min", count(CODES_MAX), "one per registering player", "429 with `rateLimitSeconds`"),

@@ -83,6 +83,8 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("KICKS_MAX", "a list of recent kicks that evicts the oldest"),
     ("PRIVATE_ROOM_TTL_MS", "a game duration"),
     ("PRIVATE_ROOM_TRANSPORT_LEN_MAX", "only four fixed values are accepted"),
+    ("UNUSED_MATCH_MS", "a game duration"),
+    ("MATCHES_EXPIRED_MAX", "the overflow goes into the next tick"),
     ("REPORTS_MAX", "derived from battles"),
     ("REPORTS_WAITING_MAX", "derived from battles"),
     ("REPORT_BYTES_MAX", "derived from battles"),

@@ -212,7 +212,8 @@ impl Replay {
             [
                 "session-opened" | "session-closed" | "session-ended" | "digest-stated"
                 | "report-closed" | "coordinator-moved" | "room-removed" | "node-counted-out"
-                | "player-proved" | "player-erased" | "ticket-rechecked" | "queue-held",
+                | "player-proved" | "player-erased" | "ticket-rechecked" | "queue-held"
+                | "match-changed" | "match-chat",
                 ..,
             ] => {}
             _ => self.add_violation(ModelRule::KnownEffect, index, text),

@@ -8,6 +8,7 @@
 pub mod assets;
 mod battle;
 mod call_log;
+pub mod matches;
 pub mod pack;
 
 use std::sync::{Arc, OnceLock};

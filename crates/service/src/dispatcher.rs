@@ -132,6 +132,7 @@ impl Dispatcher {
         // Clear the cache after reading the state, because the effects that the state includes will not be delivered.
         self.accounts.invalidate_all();
         self.reports.skipped(reconciled_index);
+        self.service.refresh_matches();
         if let Some(marks) = &self.marks {
             marks.mark_skipped();
         }
@@ -248,6 +249,8 @@ impl Dispatcher {
             }
             // Clients learn it from `updateState`.
             Effect::QueueHeld => {}
+            Effect::MatchChanged { key } => self.service.match_changed(*key),
+            Effect::MatchChat { key, id, message } => self.show_chat(*key, id, message),
             Effect::PlayerVerified { player } => {
                 self.accounts.invalidate(*player);
                 self.disconnect_unauthenticated(*player);

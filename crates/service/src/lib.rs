@@ -21,6 +21,7 @@ pub mod dispatcher;
 pub mod erasure;
 mod error;
 pub mod explanation;
+pub mod matches;
 pub mod matchmaking;
 pub mod private_rooms;
 mod recheck;
@@ -53,6 +54,7 @@ use self::commit::Acks;
 pub use self::commit::{COMMIT_TIMEOUT, Request, Responder};
 use self::dispatcher::Dispatcher;
 pub use self::error::{Error, GAME_RETIRED};
+use self::matches::Matches;
 use self::private_rooms::guesses::RoomCodeGuesses;
 use self::rules_calls::RulesCalls;
 use self::sessions::LocalSessions;
@@ -86,6 +88,7 @@ pub struct Service {
     guesses: RoomCodeGuesses,
     spectators: Spectators,
     bots: RunningBots,
+    matches: Matches,
 }
 
 /// The stores that the use cases need.
@@ -137,6 +140,7 @@ impl Service {
             stopping: AtomicBool::new(false),
             guesses: RoomCodeGuesses::default(),
             bots: RunningBots::default(),
+            matches: Matches::default(),
         });
         let (sessions, weak) = (|| service.sessions.clone(), || Arc::downgrade(&service));
         tokio::spawn(Dispatcher::new(service.clone(), mirror_changes, delivered_sender).run(feed));
@@ -153,6 +157,7 @@ impl Service {
         tokio::spawn(serving::hold_absent_seats(weak(), delivered.clone()));
         tokio::spawn(recheck::run(weak(), delivered.clone()));
         tokio::spawn(private_rooms::start_due_rooms(weak()));
+        tokio::spawn(matches::follow_nodes(weak(), delivered.clone()));
         tokio::spawn(bots::run(weak(), delivered));
         Ok(service)
     }

@@ -14,8 +14,8 @@ mod table;
 use std::fmt;
 
 use crate::applied::{
-    Abandoned, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted, Queued, Reply,
-    Started, Swept, UnexpectedReply,
+    Abandoned, Done, Ended, InMatch, InPrivateRoom, Issued, Numbered, Opened, Posted, Queued,
+    Reply, Started, Swept, UnexpectedReply,
 };
 use crate::records::Player;
 use crate::rejection::Rejection;
@@ -37,6 +37,7 @@ pub use crate::erasures::commands::*;
 pub use crate::games::commands::*;
 pub use crate::guests::commands::*;
 pub use crate::guests::expiry::*;
+pub use crate::matches::commands::*;
 pub use crate::nodes::capacity::*;
 pub use crate::nodes::commands::*;
 pub use crate::packs::commands::*;
@@ -160,6 +161,8 @@ table::commands! {
         AwaitOwner => Done,
         OfferGames => Done,
         ChangeGames => Done,
+        CreateMatch => InMatch,
+        ChangeMatch => InMatch,
     }
 }
 

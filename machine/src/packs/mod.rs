@@ -183,7 +183,7 @@ impl PacksWriter<'_> {
         }
     }
 
-    /// Adjusts the number of correspondence battles that use a pack.
+    /// Adjusts the number of correspondence battles and matches that use a pack.
     pub(crate) fn count_correspondence(&mut self, pack: &PackRef, delta: i64) {
         if let Some(row) = PacksView::new(self.0).row(pack) {
             records::adjust(self.0, correspondence_key(&row), delta);

@@ -78,6 +78,8 @@ pub(crate) enum Counter {
     LastProtection = 35,
     /// Version of the last protection that no longer waits.
     StoredProtection = 36,
+    /// Number of matches of boardgame.io games.
+    Matches = 37,
 }
 
 /// Values that exist at most once. Append-only.

@@ -105,7 +105,7 @@ impl KeyKind {
     pub(crate) const CORRESPONDENCE_DUE: Self = Self::new(b'T', NUMBER_KEY + ROOM_KEY);
     /// The rooms of idle correspondence battles, as blobs.
     pub(crate) const CORRESPONDENCE_CHUNK: Self = Self::new(b'H', ROOM_KEY + 2);
-    /// The number of correspondence battles that use a stored pack, by the pack's number.
+    /// The number of correspondence battles and matches that use a stored pack, by the pack's number.
     pub(crate) const PACK_CORRESPONDENCE: Self = Self::new(b'J', NUMBER_KEY);
     /// The names of players in an external database who have left a ticket, by id.
     pub(crate) const AWAY_NAME: Self = Self::new(b'N', PLAYER_KEY);
@@ -157,11 +157,17 @@ impl KeyKind {
     pub(crate) const LINK: Self = Self::new(b'<', crate::ids::NANO_ID_LEN);
     /// The keys of those links, in the order of their battles.
     pub(crate) const LINK_ORDER: Self = Self::new(b'=', NUMBER_KEY);
+    /// The parts and the log of matches, by match, part and chunk.
+    pub(crate) const MATCH: Self = Self::new(b'>', MATCH_KEY + 1 + 2);
+    /// Matches, by the log time at which they may expire.
+    pub(crate) const MATCH_DUE: Self = Self::new(b'?', NUMBER_KEY + MATCH_KEY);
+    /// Matches, by the hash of their game, whether they are unlisted, and the wall time of their last move.
+    pub(crate) const MATCH_LISTING: Self = Self::new(b'@', 16 + 1 + NUMBER_KEY + MATCH_KEY);
     /// Values that exist once, by [`Single`](super::Single).
     pub(crate) const SINGLE: Self = Self::new(b'z', 1);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 74] = [
+    pub(crate) const ALL: [Self; 77] = [
         Self::RESULT,
         Self::RESULT_ID,
         Self::PLAYER_RESULT,
@@ -184,6 +190,9 @@ impl KeyKind {
         Self::HOLIDAY,
         Self::LINK,
         Self::LINK_ORDER,
+        Self::MATCH,
+        Self::MATCH_DUE,
+        Self::MATCH_LISTING,
         Self::FAILED_WEBHOOK,
         Self::PLAYER_CORRESPONDENCE,
         Self::CORRESPONDENCE,
@@ -278,6 +287,8 @@ const RULE_SET_KEY: usize = 8;
 const NUMBER_KEY: usize = 8;
 /// Length of a chunk's id in a key: the blob's number followed by the chunk's.
 const BLOB_KEY: usize = NUMBER_KEY + 2;
+/// Length of a [`MatchKey`](crate::MatchKey).
+const MATCH_KEY: usize = 16;
 /// Length of a room id in a key.
 const ROOM_KEY: usize = crate::ids::NANO_ID_LEN;
 /// Length of a player id in a key.

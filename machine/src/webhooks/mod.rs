@@ -16,6 +16,7 @@ use crate::codec::{self, Added, CodecError};
 use crate::ids::{NodeId, PlayerId, RoomId, RuleSetId};
 use crate::levels::{BACKEND_LEVEL, EPOCH_LEVEL};
 use crate::limits::{FAILED_WEBHOOKS_MAX, WEBHOOKS_MAX};
+use crate::matches::MatchWebhook;
 use crate::records::{self, Counter, KeyKind, Order, Records, Single, Value, read_number};
 use crate::reports::ReportReader as _;
 use crate::results::ResultRecord;
@@ -95,6 +96,8 @@ pub enum Subject {
         /// Wall time until which no correspondence battle times out.
         grace_until: WallTime,
     },
+    /// A match of a boardgame.io game.
+    Match(MatchWebhook),
 }
 
 /// An event in the outbox, or a failed one.
@@ -119,14 +122,15 @@ impl OutboxEntry {
     pub fn battle(&self) -> Option<&Webhook> {
         match &self.subject {
             Subject::Battle(webhook) => Some(webhook),
-            Subject::Restore { .. } => None,
+            Subject::Restore { .. } | Subject::Match(_) => None,
         }
     }
 
     /// Returns the log time at which it entered the outbox, and the wall time of the event.
     pub fn times(&self) -> (LogTime, WallTime) {
-        let (Subject::Battle(Webhook { at, wall, .. }) | Subject::Restore { at, wall, .. }) =
-            &self.subject;
+        let (Subject::Battle(Webhook { at, wall, .. })
+        | Subject::Restore { at, wall, .. }
+        | Subject::Match(MatchWebhook { at, wall, .. })) = &self.subject;
         (self.resent.map_or(*at, |(_, resent)| resent), *wall)
     }
 

@@ -30,6 +30,7 @@ mod games;
 mod guests;
 mod hex;
 mod invalid;
+mod matches;
 mod matchmaking;
 mod owners;
 mod people;
@@ -71,7 +72,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 18] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 19] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -89,6 +90,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 18] {
         ("entries-1-level-15-epochs.txt", epochs::awaiting_entries()),
         ("entries-1-level-15-guests.txt", guests::entries()),
         ("entries-1-level-15-games.txt", games::entries()),
+        ("entries-1-level-15-matches.txt", matches::entries()),
         ("entries-1-level-15-witnesses.txt", witnesses::entries()),
         ("entries-1-level-13.txt", backend::entries()),
     ]
@@ -104,7 +106,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 102);
+    assert_eq!(kinds.len(), 104);
 }
 
 #[test]
@@ -130,7 +132,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 19] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 20] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -149,6 +151,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 19] {
         ("snapshot-level-15-epochs.txt", epochs::awaiting_state()),
         ("snapshot-level-15-guests.txt", guests::state()),
         ("snapshot-level-15-games.txt", games::state()),
+        ("snapshot-level-15-matches.txt", matches::state()),
         ("snapshot-level-15-witnesses.txt", witnesses::state()),
         ("snapshot-level-14.txt", owners::state()),
     ]

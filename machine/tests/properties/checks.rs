@@ -11,8 +11,8 @@ use serverv2_machine::{
 use crate::invariants::{self, Handling};
 use crate::log::State;
 use crate::{
-    CheckResult, backend, codes, erasures, games, model, packs, private_rooms, queues, reports,
-    steps,
+    CheckResult, backend, codes, erasures, games, matches, model, packs, private_rooms, queues,
+    reports, steps,
 };
 
 #[derive(Default)]
@@ -26,6 +26,7 @@ pub(crate) struct Checks {
     backend: backend::BackendModel,
     codes: codes::CodeModel,
     games: games::GameModel,
+    matches: matches::MatchModel,
     packs: packs::PackModel,
     private_rooms: private_rooms::PrivateRoomModel,
     queues: queues::QueueModel,
@@ -76,6 +77,7 @@ impl Checks {
             invariants::snapshot_restores_equal_state(machine)?;
         }
         self.games.check(before, command, applied, state)?;
+        self.matches.check(command, applied, state)?;
         self.packs.compare(machine, records)?;
         self.queues.observe(applied, machine, records)?;
         self.queues.compare(machine, records)?;

@@ -13,6 +13,7 @@ mod erasures;
 mod games;
 mod invariants;
 mod log;
+mod matches;
 mod model;
 mod no_records;
 mod packs;

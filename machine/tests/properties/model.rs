@@ -107,6 +107,8 @@ impl EffectModel {
             | Effect::PlayerErased { .. }
             | Effect::ReportClosed { .. }
             | Effect::QueueHeld
+            | Effect::MatchChanged { .. }
+            | Effect::MatchChat { .. }
             | Effect::PrivateRoomChanged(_)
             | Effect::DigestReported { .. } => {}
         }

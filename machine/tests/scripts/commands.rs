@@ -42,6 +42,7 @@ impl World {
             }
             "activate" => ActivatePack { pack: pack(positional(args)?) }.into(),
             "offer-games" => offer_games(args)?,
+            "match" => self.match_command(args)?,
             "change-games" => change_games(args)?,
             "engines" => {
                 SetEngines { engines: args.next_pos().map(pack).into_iter().collect() }.into()

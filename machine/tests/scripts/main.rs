@@ -42,6 +42,7 @@ mod commands;
 mod correspondence;
 mod external;
 mod games;
+mod matches;
 mod matchmaking;
 mod packs;
 mod reports;
@@ -63,7 +64,7 @@ macro_rules! areas {
     )*};
 }
 
-areas! { absences bans checks codes correspondence erasing queues nodes external games packs private_rooms players ratings rematches replay reports results seats sessions matchmaking rooms battles dedup snapshot tokens witnesses }
+areas! { absences bans checks codes correspondence erasing queues nodes external games matches packs private_rooms players ratings rematches replay reports results seats sessions matchmaking rooms battles dedup snapshot tokens witnesses }
 
 fn run_area(area: &str) {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);

@@ -37,6 +37,7 @@ impl World {
                     writeln!(out, "{token} until {until}")?;
                 }
             }
+            "matches" => self.show_matches(&mut out)?,
             "offered" => self.show_games(&mut out)?,
             "nodes" => {
                 for node in self.machine.nodes() {

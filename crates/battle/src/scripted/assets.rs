@@ -161,7 +161,8 @@ impl Listing {
     }
 }
 
-pub(super) fn list(dir: &Path) -> Result<Listing, String> {
+/// Lists an asset directory. A site has files of every type.
+pub(super) fn list(dir: &Path, is_site: bool) -> Result<Listing, String> {
     let (mut found, mut dirs, mut seen) =
         (Listing::default(), vec![(String::new(), dir.to_owned())], 0);
     while let Some((prefix, dir)) = dirs.pop() {
@@ -187,7 +188,7 @@ pub(super) fn list(dir: &Path) -> Result<Listing, String> {
                 found
                     .left_out
                     .insert(path, "it is a link or a special file; copy the file instead");
-            } else if media_type(&name).is_none() {
+            } else if !is_site && media_type(&name).is_none() {
                 found
                     .left_out
                     .insert(path, "its type is not served; bundle it, or rename it to .bin");
@@ -198,7 +199,7 @@ pub(super) fn list(dir: &Path) -> Result<Listing, String> {
             }
         }
     }
-    if check_size(size_of_all(&found.assets)).is_err() {
+    if !is_site && check_size(size_of_all(&found.assets)).is_err() {
         for (name, _) in found.assets.extract_if(.., |name, _| essential_type(name).is_none()) {
             found.left_out.insert(name, "the assets would be too large");
         }

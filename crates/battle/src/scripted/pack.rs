@@ -53,8 +53,23 @@ struct RulesManifest {
     /// `quickjs` or `node-NUMBER`. Older manifests may use this key for anything else.
     #[serde(default)]
     engine: serde_json::Value,
+    /// An object if the game serves boardgame.io's protocol. Older manifests may use this key for anything else.
+    #[serde(default)]
+    boardgame: serde_json::Value,
     #[serde(flatten)]
     others: BTreeMap<String, serde_json::Value>,
+}
+
+impl RulesManifest {
+    /// Whether the assets are a boardgame.io game's site.
+    fn has_site(&self) -> bool {
+        self.boardgame["site"] == true
+    }
+
+    /// Returns the directory of the assets, if a look or a site uses them.
+    fn used_assets(&self) -> Option<&str> {
+        self.assets.as_str().filter(|_| self.look.is_some() || self.has_site())
+    }
 }
 
 /// Parses the manifest. Returns `None` for an invalid manifest of a data pack, whose own loader reports the error.
@@ -87,11 +102,11 @@ pub fn read_for_engine(dir: &Path, engine: &str) -> Result<Option<LocalPack>, Pa
 
 fn read_files(dir: &Path, engine: Option<&str>) -> Result<Option<LocalPack>, PackError> {
     let Some(manifest) = manifest(dir)? else { return Ok(None) };
-    let Some(file) = manifest.rules else { return Ok(None) };
+    let Some(file) = manifest.rules.clone() else { return Ok(None) };
     let source = read_named(dir, "rules", &file, FILE_BYTES_MAX)?;
     // The source map is optional. Without it, exceptions refer to lines of the bundle.
     let map = read_text(&locate(dir, &format!("{file}.map")), FILE_BYTES_MAX).ok().map(Into::into);
-    let (id, version) = (manifest.id, manifest.version);
+    let (id, version) = (manifest.id.clone(), manifest.version.clone());
     let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
     let rule_sets = rulesets::read(dir)?;
 
@@ -119,15 +134,17 @@ fn read_files(dir: &Path, engine: Option<&str>) -> Result<Option<LocalPack>, Pac
     }
     RuleSets::from_bundle(&bundle)?;
     let mut files = AssetFiles::new();
-    if let Some(look) = manifest.look {
-        bundle = bundle.with_look(&read_named(dir, "look", &look, LOOK_BYTES_MAX)?);
-        if let Some(name) = manifest.assets.as_str() {
-            let assets = assets::list(&inside(dir, "assets", name)?);
-            let assets =
-                assets.and_then(|listing| assets::read(listing.without_lfs_pointers().assets));
-            let (found, hash) = assets.map_err(|reason| reject(name, reason))?;
-            (files, bundle) = (found, bundle.with_assets(hash));
-        }
+    if manifest.boardgame.is_object() {
+        bundle = bundle.with_boardgame(manifest.boardgame.to_string());
+    }
+    if let Some(look) = &manifest.look {
+        bundle = bundle.with_look(&read_named(dir, "look", look, LOOK_BYTES_MAX)?);
+    }
+    if let Some(name) = manifest.used_assets() {
+        let assets = assets::list(&inside(dir, "assets", name)?, manifest.has_site());
+        let assets = assets.and_then(|listing| assets::read(listing.without_lfs_pointers().assets));
+        let (found, hash) = assets.map_err(|reason| reject(name, reason))?;
+        (files, bundle) = (found, bundle.with_assets(hash));
     }
     let bundle = bundle.checked().map_err(|error| reject(&file, error.to_string()))?;
     Ok(Some(LocalPack { dir: dir.to_owned(), bundle: bundle.into(), assets: files.into() }))
@@ -189,8 +206,8 @@ pub fn left_out(dir: &Path) -> Vec<String> {
 
 /// Returns the reason for each asset that is left out, if the pack has assets.
 fn assets_left_out(dir: &Path, manifest: &RulesManifest) -> Option<BTreeMap<String, &'static str>> {
-    let name = manifest.assets.as_str().filter(|_| manifest.look.is_some())?;
-    let listing = inside(dir, "assets", name).ok().and_then(|dir| assets::list(&dir).ok());
+    let assets = inside(dir, "assets", manifest.used_assets()?);
+    let listing = assets.ok().and_then(|dir| assets::list(&dir, manifest.has_site()).ok());
     Some(listing.unwrap_or_default().without_lfs_pointers().left_out)
 }
 
@@ -242,9 +259,10 @@ fn reject(file: &str, reason: String) -> PackError {
 
 /// Returns the files to watch for changes to the rules in this directory.
 pub fn files(dir: &Path) -> Vec<PathBuf> {
-    let named = manifest(dir).ok().flatten().map(|it| (it.rules, it.look, it.assets));
-    let (rules, look, assets) = named.unwrap_or_default();
-    let assets = assets.as_str().and_then(|name| assets::list(&locate(dir, name)).ok());
+    let named =
+        manifest(dir).ok().flatten().map(|it| (it.has_site(), it.rules, it.look, it.assets));
+    let (is_site, rules, look, assets) = named.unwrap_or_default();
+    let assets = assets.as_str().and_then(|name| assets::list(&locate(dir, name), is_site).ok());
     let rules =
         rules.into_iter().flat_map(|file| [locate(dir, &file), locate(dir, &(file + ".map"))]);
     let look = look

@@ -46,6 +46,12 @@ impl CodeKey {
         SecretId::from_entropy(&self.sign(&[b"secret id\n", player.as_str().as_bytes(), nonce]).0)
     }
 
+    /// Derives secret bytes for a purpose from a value that only one client knows.
+    pub fn derive(&self, nonce: &[u8], purpose: &str) -> [u8; 32] {
+        let length = (nonce.len() as u64).to_be_bytes();
+        self.sign(&[b"derived\n", &length, nonce, purpose.as_bytes()]).0
+    }
+
     /// Returns a short keyed hash of a setting, by which nodes compare it without sending it.
     pub fn fingerprint(&self, name: &str, value: &Secret) -> u64 {
         let CodeHash(hash) = self.sign(&[name.as_bytes(), b"=", value.reveal().as_bytes()]);

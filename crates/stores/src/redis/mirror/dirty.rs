@@ -168,6 +168,8 @@ fn entities(effect: &Effect) -> (Option<MirrorEntity>, Option<MirrorEntity>) {
         | Effect::DigestReported { .. }
         | Effect::NodeMarkedDead { .. }
         | Effect::QueueHeld
+        | Effect::MatchChanged { .. }
+        | Effect::MatchChat { .. }
         | Effect::PrivateRoomChanged(_)
         | Effect::PlayerVerified { .. } => (None, None),
     }

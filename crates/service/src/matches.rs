@@ -1,0 +1,297 @@
+//! Matches of boardgame.io games: their lobby (`lobby.rs`), their moves (`moves.rs`), and this node's sockets in them
+//! (`watchers.rs`).
+//!
+//! A socket is shown only what this node has read from the committed state, or has committed itself.
+
+mod lobby;
+mod moves;
+mod watchers;
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use serverv2_battle::scripted::ScriptedEngine;
+pub use serverv2_battle::scripted::matches::MatchAction;
+use serverv2_battle::scripted::matches::MatchFailure;
+use serverv2_machine::{
+    Command, Credential, GameId, InMatch, Machine, MatchPart, MatchRejection, MatchesView, PackRef,
+    Records, Rejection, Reply, ScopedKey, SeatProof,
+};
+pub use serverv2_machine::{Match, MatchKey, MatchSeat};
+use serverv2_raft::ProposeError;
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+
+pub use self::lobby::{LISTED_MAX, MatchId, NewMatch};
+pub use self::watchers::MatchWatch;
+use self::watchers::OpenMatches;
+pub(crate) use self::watchers::follow_nodes;
+use crate::Service;
+
+/// Time for which a request is held, as through an election. Stock clients never repeat one.
+const HOLD_MAX: Duration = Duration::from_secs(20);
+/// Delay before something that has failed for want of a leader or a runner is tried again.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The reason why a request about a match has failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MatchError {
+    /// The match or its game does not exist.
+    #[error("no such match")]
+    Unknown,
+    /// The match has fewer seats.
+    #[error("no such seat")]
+    SeatUnknown,
+    /// Another player has the seat.
+    #[error("the seat is taken")]
+    SeatTaken,
+    /// No seat is free.
+    #[error("all seats are taken")]
+    Full,
+    /// The credentials are not those of the seat.
+    #[error("invalid credentials")]
+    Credentials,
+    /// The rules or a limit do not allow it.
+    #[error("{0}")]
+    Refused(String),
+    /// It may or may not have happened.
+    #[error("the server is unavailable; try again")]
+    Unavailable,
+}
+
+impl From<MatchRejection> for MatchError {
+    fn from(rejection: MatchRejection) -> Self {
+        match rejection {
+            MatchRejection::Unknown => Self::Unknown,
+            MatchRejection::SeatUnknown => Self::SeatUnknown,
+            MatchRejection::SeatTaken => Self::SeatTaken,
+            MatchRejection::SeatsFull => Self::Full,
+            MatchRejection::Credentials => Self::Credentials,
+            other => Self::Refused(other.to_string()),
+        }
+    }
+}
+
+impl From<Rejection> for MatchError {
+    fn from(rejection: Rejection) -> Self {
+        match rejection {
+            Rejection::Match(rejection) => rejection.into(),
+            Rejection::GameUnknown => Self::Unknown,
+            _ => Self::Unavailable,
+        }
+    }
+}
+
+/// The seat that a client acts for.
+#[derive(Clone)]
+pub struct Claim {
+    /// The seat, from 0.
+    pub seat: u8,
+    /// The credentials that the client has sent.
+    pub credentials: Option<String>,
+}
+
+impl Claim {
+    fn proof(&self) -> SeatProof {
+        SeatProof { seat: self.seat, credential: self.credentials.as_deref().map(Credential::of) }
+    }
+}
+
+/// A match as the lobby describes it.
+#[derive(Clone, Debug)]
+pub struct MatchInfo {
+    /// The stored match.
+    pub row: Match,
+    /// Its `setupData` as JSON. A [`MatchEvent`] leaves it out.
+    pub setup_data: Option<String>,
+    /// Whether each seat has a socket, or `None` if it has never had one.
+    pub connected: Vec<Option<bool>>,
+}
+
+impl MatchInfo {
+    fn read(machine: &Machine, records: &dyn Records, key: MatchKey) -> Option<Self> {
+        let matches = MatchesView::new(records);
+        let row = matches.get(key)?;
+        let setup_data = matches.part(key, MatchPart::SetupData).map(String::from_utf8);
+        Some(Self {
+            connected: row.connected(machine),
+            row,
+            setup_data: setup_data.and_then(Result::ok),
+        })
+    }
+}
+
+/// A client's connection to a match.
+pub trait MatchSocket: Send + Sync {
+    /// Sends an event. It must neither block nor drop a [`MatchWatch`].
+    fn send(&self, event: &Arc<MatchEvent>);
+}
+
+/// An event for all sockets that may see the same.
+pub struct MatchEvent {
+    /// The match's id.
+    pub id: Arc<str>,
+    /// What has happened.
+    pub body: MatchBody,
+    /// The transport's encoding, which those sockets share.
+    pub encoded: OnceLock<Box<dyn Any + Send + Sync>>,
+}
+
+impl MatchEvent {
+    fn new(id: &Arc<str>, body: MatchBody) -> Arc<Self> {
+        Arc::new(Self { id: id.clone(), body, encoded: OnceLock::new() })
+    }
+}
+
+/// The content of a [`MatchEvent`]. Its texts are JSON.
+pub enum MatchBody {
+    /// All that a client needs.
+    Sync {
+        /// The viewer's state.
+        state: String,
+        /// The whole log.
+        log: String,
+        /// The viewer's state before the first move.
+        initial_state: String,
+        /// The seats.
+        info: MatchInfo,
+    },
+    /// One move, or several that were committed while this node was computing views.
+    Update {
+        /// The viewer's state.
+        state: String,
+        /// The entries that the log has gained.
+        deltalog: String,
+    },
+    /// A seat's name, data or presence has changed.
+    Players(MatchInfo),
+    /// A player's message.
+    Chat(Arc<str>),
+}
+
+/// A game that serves boardgame.io's protocol.
+#[derive(Clone, Debug)]
+pub struct MatchGame {
+    /// Its id.
+    pub id: GameId,
+    /// Its active pack.
+    pub pack: PackRef,
+    /// The section `boardgame` of that pack's manifest, as JSON.
+    pub section: Arc<str>,
+}
+
+/// What a node keeps in memory about matches.
+#[derive(Default)]
+pub(crate) struct Matches {
+    open: OpenMatches,
+    /// The section `boardgame` of each active scripted pack.
+    sections: tokio::sync::Mutex<BTreeMap<PackRef, Option<Arc<str>>>>,
+    created: AtomicU64,
+    moves: AtomicU64,
+    refused: AtomicU64,
+}
+
+/// Gives up a request after [`HOLD_MAX`]. What it has proposed may still be committed.
+async fn held<T>(request: impl Future<Output = Result<T, MatchError>>) -> Result<T, MatchError> {
+    timeout(HOLD_MAX, request).await.unwrap_or(Err(MatchError::Unavailable))
+}
+
+impl Service {
+    /// Returns the games that serve boardgame.io's protocol. It reads each pack once, and starts no interpreter.
+    pub async fn match_games(&self) -> Vec<MatchGame> {
+        let mut sections = self.matches.sections.lock().await;
+        let games = self.cluster.read(|machine, _| {
+            machine.games().filter(|it| !it.is_retired && it.pack.is_scripted()).collect::<Vec<_>>()
+        });
+        if sections.len() > games.value.len() {
+            sections.retain(|pack, _| games.value.iter().any(|it| it.pack == *pack));
+        }
+        let mut served = Vec::new();
+        for game in games.value {
+            if !sections.contains_key(&game.pack) {
+                let (engines, pack) = (self.engines.clone(), game.pack.clone());
+                let bundle = spawn_blocking(move || engines.read_bundle(&pack)).await;
+                let Ok(Some(bundle)) = bundle else { continue };
+                sections.insert(game.pack.clone(), bundle.boardgame.as_deref().map(Arc::from));
+            }
+            let section = sections.get(&game.pack).cloned().flatten();
+            served.extend(section.map(|section| MatchGame {
+                id: game.id,
+                pack: game.pack,
+                section,
+            }));
+        }
+        served
+    }
+
+    /// Returns this node's totals since its start, and the number of matches in which it has sockets now.
+    pub fn match_counts(&self) -> [(&'static str, u64); 4] {
+        let Matches { created, moves, refused, open, .. } = &self.matches;
+        let [created, moves, refused] =
+            [created, moves, refused].map(|it| it.load(Ordering::Relaxed));
+        [
+            ("created", created),
+            ("moves", moves),
+            ("refused", refused),
+            ("watched", open.count() as u64),
+        ]
+    }
+
+    /// Waits until this node has applied all that any node has acknowledged.
+    async fn read_barrier(&self) -> Result<(), MatchError> {
+        loop {
+            match self.cluster.read_linearizable(|_, _| ()).await {
+                Ok(_) => return Ok(()),
+                Err(ProposeError::Stopped) => return Err(MatchError::Unavailable),
+                Err(_) => sleep(RETRY_DELAY).await,
+            }
+        }
+    }
+
+    /// Proposes a command until its outcome is known.
+    async fn commit_to_match(
+        &self,
+        command: Command,
+        key: Option<ScopedKey>,
+    ) -> Result<InMatch, Rejection> {
+        let request = self.cluster.next_request();
+        let _hold = self.cluster.hold(request);
+        loop {
+            match self.cluster.submit(request, command.clone(), key.clone()).await {
+                Ok(committed) => {
+                    let Reply::InMatch(reply) = committed.outcome? else {
+                        return Err(Rejection::KeyReused);
+                    };
+                    return Ok(reply);
+                }
+                Err(ProposeError::Rejected(rejection)) => return Err(rejection),
+                Err(ProposeError::TooLarge) => return Err(MatchRejection::TooLarge.into()),
+                Err(ProposeError::Stopped) => return Err(Rejection::StaleIncarnation),
+                Err(ProposeError::Busy | ProposeError::Unknown) => sleep(RETRY_DELAY).await,
+            }
+        }
+    }
+
+    /// Calls a pack's rules with a random seed, and loads them if necessary.
+    async fn call_match_rules<T: Send + 'static>(
+        &self,
+        pack: &PackRef,
+        call: impl FnOnce(&ScriptedEngine, [u8; 16]) -> Result<T, MatchFailure> + Send + 'static,
+    ) -> Result<T, MatchError> {
+        let (engines, loaded) = (self.engines.clone(), pack.clone());
+        let call = move || {
+            let engine = engines.scripted(&loaded);
+            let engine =
+                engine.or_else(|| engines.get(&loaded).and_then(|_| engines.scripted(&loaded)));
+            call(&*engine.ok_or(MatchFailure::Unavailable)?, rand::random())
+        };
+        match self.rules_calls.run(pack, HOLD_MAX, call).await {
+            Some(Ok(result)) => Ok(result),
+            Some(Err(MatchFailure::Refused(text))) => Err(MatchError::Refused(text)),
+            Some(Err(MatchFailure::Unavailable)) | None => Err(MatchError::Unavailable),
+        }
+    }
+}

@@ -1,0 +1,287 @@
+//! Creating, finding, joining and leaving matches. Each change is one command.
+//!
+//! `retry` is a request's `Idempotency-Key`. Ids and credentials are derived from it, so a repeated request gets the same.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use serverv2_machine::limits::{MATCH_ID_BYTES_MAX, MATCH_VALUE_BYTES_MAX, SEATS_MAX};
+use serverv2_machine::{
+    ChangeMatch, CreateMatch, Credential, GameId, InMatch, KeyScope, MatchChange, MatchKey,
+    MatchRejection, MatchesView, Rejection, ScopedKey, SeatProof,
+};
+
+use super::{Claim, MatchError, MatchInfo, held};
+use crate::{Service, millis};
+
+/// Maximum number of matches in a listing.
+pub const LISTED_MAX: usize = 1_000;
+/// Size of the players' and sites' texts at which a listing leaves out the older matches.
+const LISTED_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Number of matches that a listing reads at a time, during which no entry is applied.
+const READ_AT_ONCE: usize = 25;
+/// Time for which an idle match is kept, unless its game says otherwise.
+const KEEP: Duration = Duration::from_secs(30 * 24 * 3_600);
+/// Number of ids that are drawn for one match, of which short ones may all be taken.
+const ID_ATTEMPTS_MAX: u8 = 20;
+
+/// The id of a new match.
+#[derive(Clone, Debug)]
+pub enum MatchId {
+    /// One that a client has chosen.
+    Given(String),
+    /// A random one.
+    Drawn {
+        /// Its possible characters.
+        alphabet: String,
+        /// Its number of characters.
+        length: usize,
+    },
+}
+
+impl Default for MatchId {
+    fn default() -> Self {
+        let alphabet = ('A'..='Z').chain('a'..='z').chain('0'..='9').chain(['_', '-']).collect();
+        Self::Drawn { alphabet, length: 11 }
+    }
+}
+
+/// A match to create.
+#[derive(Clone, Debug)]
+pub struct NewMatch {
+    /// Its game.
+    pub game: GameId,
+    /// Its number of seats.
+    pub seats: usize,
+    /// Its `setupData` as JSON.
+    pub setup_data: Option<String>,
+    /// Whether the lobby leaves it out.
+    pub is_unlisted: bool,
+    /// Its id.
+    pub id: MatchId,
+    /// Time for which it is kept while idle, if not the default.
+    pub keep: Option<Duration>,
+}
+
+fn hex(nonce: &[u8; 32]) -> String {
+    format!("{:032x}", u128::from_be_bytes(std::array::from_fn(|at| nonce[at])))
+}
+
+fn number(nonce: &[u8; 32]) -> u64 {
+    u64::from_be_bytes(std::array::from_fn(|at| nonce[at]))
+}
+
+fn text_bytes(MatchInfo { row, setup_data, .. }: &MatchInfo) -> usize {
+    let texts = row.seats.iter().flat_map(|it| [&it.name, &it.data]).chain([&row.gameover]);
+    texts.flatten().map(|it| it.len()).sum::<usize>() + setup_data.as_ref().map_or(0, String::len)
+}
+
+impl Service {
+    /// Creates a match, and returns its id. A match that exists with a given id stays as it is.
+    pub async fn create_match(
+        &self,
+        new: NewMatch,
+        retry: Option<&str>,
+    ) -> Result<Arc<str>, MatchError> {
+        let nonce = self.nonce(retry, &format!("create {new:?}"));
+        held(self.commit_new_match(new, &nonce, None)).await
+    }
+
+    /// Returns the id of the match that follows this one, which the first caller creates.
+    pub async fn play_again(
+        &self,
+        key: MatchKey,
+        claim: &Claim,
+        new: NewMatch,
+    ) -> Result<Arc<str>, MatchError> {
+        let row = self.find_match(key).await?.row;
+        row.authorise(claim.proof())?;
+        match row.next {
+            Some(id) => Ok(id),
+            None => {
+                held(self.commit_new_match(new, &rand::random(), Some((key, claim.proof())))).await
+            }
+        }
+    }
+
+    async fn commit_new_match(
+        &self,
+        new: NewMatch,
+        nonce: &[u8; 32],
+        previous: Option<(MatchKey, SeatProof)>,
+    ) -> Result<Arc<str>, MatchError> {
+        let mut create = self.first_state(&new, number(nonce)).await?;
+        for attempt in 0..ID_ATTEMPTS_MAX {
+            create.id = self.match_id(&new.id, nonce, attempt);
+            let command = match previous {
+                Some((key, by)) => {
+                    ChangeMatch { key, change: MatchChange::PlayAgain(by, create.clone().into()) }
+                        .into()
+                }
+                None => create.clone().into(),
+            };
+            match (self.commit_to_match(command, None).await, &new.id) {
+                (Err(Rejection::Match(MatchRejection::IdTaken)), MatchId::Drawn { .. }) => {}
+                (Err(Rejection::Match(MatchRejection::IdTaken)), _) => return Ok(create.id),
+                (outcome, _) => {
+                    let id = outcome?.id;
+                    self.matches.created.fetch_add((id == create.id).into(), Ordering::Relaxed);
+                    return Ok(id);
+                }
+            }
+        }
+        Err(MatchError::Refused("the game's match ids are used up; make them longer".into()))
+    }
+
+    /// Runs the game's `setup`. The command has no id yet.
+    async fn first_state(&self, new: &NewMatch, serial: u64) -> Result<CreateMatch, MatchError> {
+        let seats = u8::try_from(new.seats).ok().filter(|_| (1..=SEATS_MAX).contains(&new.seats));
+        let Some(seats) = seats else {
+            return Err(MatchError::Refused(format!("a match has 1 to {SEATS_MAX} players")));
+        };
+        if new.setup_data.as_ref().is_some_and(|it| it.len() > MATCH_VALUE_BYTES_MAX) {
+            let kib = MATCH_VALUE_BYTES_MAX >> 10;
+            return Err(MatchError::Refused(format!("setupData may have {kib} KiB")));
+        }
+        if self.cluster.is_space_low() {
+            return Err(MatchError::Unavailable);
+        }
+        let game = self.cluster.read(|machine, _| machine.game(Some(new.game.as_str()))).value;
+        let pack = game.map_err(|_| MatchError::Unknown)?.pack;
+        let setup_data: Option<Arc<str>> = new.setup_data.as_deref().map(Arc::from);
+        let data = setup_data.clone();
+        let state = self
+            .call_match_rules(&pack, move |it, seed| it.start_match(seats, data.as_deref(), seed));
+        let state = state.await?;
+        Ok(CreateMatch {
+            game: new.game.clone(),
+            id: Arc::default(),
+            serial,
+            pack,
+            seats,
+            setup_data,
+            is_unlisted: new.is_unlisted,
+            keep_ms: millis(new.keep.unwrap_or(KEEP)),
+            state,
+        })
+    }
+
+    fn match_id(&self, id: &MatchId, nonce: &[u8; 32], attempt: u8) -> Arc<str> {
+        let (alphabet, length) = match id {
+            MatchId::Given(id) => return id.as_str().into(),
+            MatchId::Drawn { alphabet, length } => (alphabet.chars().collect::<Vec<_>>(), *length),
+        };
+        let character = |at: usize| {
+            let drawn = number(&self.codes.derive(nonce, &format!("match id {attempt} {at}")));
+            alphabet.get(usize::try_from(drawn.checked_rem(alphabet.len() as u64)?).ok()?)
+        };
+        (0..length.min(MATCH_ID_BYTES_MAX)).filter_map(character).collect::<String>().into()
+    }
+
+    /// Returns secret random bytes, which are the same for a retry of the same request.
+    fn nonce(&self, retry: Option<&str>, request: &str) -> [u8; 32] {
+        retry.map_or_else(rand::random, |key| self.codes.derive(key.as_bytes(), request))
+    }
+
+    /// Returns a match, as it is after all that any node has acknowledged.
+    pub async fn find_match(&self, key: MatchKey) -> Result<MatchInfo, MatchError> {
+        held(self.read_barrier()).await?;
+        let info = self.cluster.read(|machine, records| MatchInfo::read(machine, records, key));
+        info.value.ok_or(MatchError::Unknown)
+    }
+
+    /// Returns the [`LISTED_MAX`] matches of a game that were updated last, in the order of their creation.
+    pub async fn list_matches(
+        &self,
+        game: &GameId,
+        with_unlisted: bool,
+    ) -> Result<Vec<MatchInfo>, MatchError> {
+        held(self.read_barrier()).await?;
+        let latest = self.cluster.read(|_, records| {
+            let latest =
+                |is_unlisted| MatchesView::new(records).latest(game, is_unlisted).take(LISTED_MAX);
+            let unlisted = with_unlisted.then(|| latest(true));
+            latest(false).chain(unlisted.into_iter().flatten()).collect::<Vec<_>>()
+        });
+        let (mut latest, mut listed, mut bytes) = (latest.value, Vec::new(), 0);
+        latest.sort_by(|a, b| b.cmp(a));
+        latest.truncate(LISTED_MAX);
+        for keys in latest.chunks(READ_AT_ONCE) {
+            let read = self.cluster.read(|machine, records| {
+                keys.iter()
+                    .filter_map(|it| MatchInfo::read(machine, records, it.1))
+                    .collect::<Vec<_>>()
+            });
+            bytes += read.value.iter().map(text_bytes).sum::<usize>();
+            listed.extend(read.value);
+            if bytes >= LISTED_BYTES_MAX {
+                break;
+            }
+            tokio::task::yield_now().await;
+        }
+        listed.sort_by_key(|it| it.row.created);
+        Ok(listed)
+    }
+
+    /// Takes a seat, or else the first free one. Returns it with its credentials.
+    pub async fn join_match(
+        &self,
+        key: MatchKey,
+        seat: Option<u8>,
+        name: String,
+        data: Option<String>,
+        retry: Option<&str>,
+    ) -> Result<(u8, String), MatchError> {
+        let credentials = hex(&self.nonce(retry, &format!("join {:?}", (key, seat, &name, &data))));
+        let (credential, name, data) =
+            (Credential::of(&credentials), name.into(), data.map(Arc::from));
+        let reply =
+            self.change_match(key, MatchChange::Join { seat, credential, name, data }, None);
+        Ok((reply.await?.seat.ok_or(MatchError::Unavailable)?, credentials))
+    }
+
+    /// Frees a seat. The last player to leave removes the match.
+    pub async fn leave_match(
+        &self,
+        key: MatchKey,
+        claim: &Claim,
+        retry: Option<&str>,
+    ) -> Result<(), MatchError> {
+        let by = claim.proof();
+        // The seat or the match is gone afterwards, so only the stored reply can answer a retry.
+        let retry = retry.and_then(|_| {
+            let id = hex(&self.nonce(retry, &format!("leave {:?}", (key, by))));
+            Some(ScopedKey { key: id.parse().ok()?, scope: KeyScope::Address(id.into()) })
+        });
+        self.change_match(key, MatchChange::Leave(by), retry).await.map(drop)
+    }
+
+    /// Replaces a seat's name, data or both.
+    pub async fn update_seat(
+        &self,
+        key: MatchKey,
+        claim: &Claim,
+        name: Option<String>,
+        data: Option<String>,
+    ) -> Result<(), MatchError> {
+        let (name, data) = (name.map(Arc::from), data.map(Arc::from));
+        let change = MatchChange::Update { by: claim.proof(), name, data };
+        self.change_match(key, change, None).await.map(drop)
+    }
+
+    /// Removes a match with its players' names, which the nodes then scrub from their files.
+    pub async fn remove_match(&self, key: MatchKey) -> Result<(), MatchError> {
+        self.change_match(key, MatchChange::Remove, None).await.map(drop)
+    }
+
+    pub(super) async fn change_match(
+        &self,
+        key: MatchKey,
+        change: MatchChange,
+        retry: Option<ScopedKey>,
+    ) -> Result<InMatch, MatchError> {
+        held(async { Ok(self.commit_to_match(ChangeMatch { key, change }.into(), retry).await?) })
+            .await
+    }
+}

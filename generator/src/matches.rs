@@ -1,0 +1,58 @@
+//! Draws the commands about matches of boardgame.io games.
+
+use serverv2_machine::limits::*;
+use serverv2_machine::*;
+
+use crate::{DAY_MS, Draw};
+
+/// The ids of all matches.
+const MATCH_IDS: [&str; 3] = ["a", "b", "c"];
+
+impl Draw<'_> {
+    pub(crate) fn create_match(&self) -> Option<CreateMatch> {
+        let game = self.pick(self.machine.games().filter(|it| it.pack.is_scripted()))?;
+        Some(CreateMatch {
+            game: game.id,
+            id: self.of(MATCH_IDS).into(),
+            serial: self.below(1_000) as u64,
+            pack: self.or_wrong(game.pack, self.any_pack()),
+            seats: self.size(self.of([1, 2, 3]), SEATS_MAX) as u8,
+            setup_data: self.one_in(2).then(|| self.text(MATCH_TEXT_BYTES_MAX)),
+            is_unlisted: self.one_in(2),
+            keep_ms: self.or_wrong(self.of([DAY_MS, 30 * DAY_MS]), self.ms()),
+            state: self.match_state(),
+        })
+    }
+
+    fn match_state(&self) -> MatchState {
+        MatchState { bytes: self.blob(), gameover: self.one_in(8).then(|| "{}".into()) }
+    }
+
+    pub(crate) fn change_match(&self) -> Option<ChangeMatch> {
+        let keys =
+            self.machine.games().flat_map(|it| MATCH_IDS.map(|id| MatchKey::new(&it.id, id)));
+        let row = self.pick(keys.filter_map(|key| MatchesView::new(self.records).get(key)))?;
+        let seat = self.or_wrong(self.below(row.seats.len()), row.seats.len());
+        let credential = Credential([self.below(6) as u8; 32]);
+        let own = row.seats.get(seat).and_then(|it| it.credential);
+        let by = SeatProof { seat: seat as u8, credential: self.of([own, own, Some(credential)]) };
+        let (name, data) = (self.text(MATCH_TEXT_BYTES_MAX), self.one_in(2).then(|| "1".into()));
+        let change = match self.below(16) {
+            0..6 => {
+                MatchChange::Join { seat: self.of([None, Some(by.seat)]), credential, name, data }
+            }
+            6..8 => MatchChange::Leave(by),
+            8 => MatchChange::Update { by, name: self.of([None, Some(name)]), data },
+            9 => MatchChange::PlayAgain(by, self.create_match()?.into()),
+            10 => MatchChange::Chat(by, name),
+            11 => self.or_wrong(MatchChange::Connected(self.below(256) as u8), MatchChange::Remove),
+            _ => {
+                let moves = row.moves.saturating_sub(self.one_in(4).into());
+                let after = MatchPosition { moves, ..row.position() };
+                let log = Blob(vec![row.moves as u8; self.of([0, 100, 5_000])].into());
+                MatchChange::Move { by, after, state: self.match_state(), log }
+            }
+        };
+        Some(ChangeMatch { key: self.or_wrong(row.key(), MatchKey([0; 16])), change })
+    }
+}
