@@ -34,10 +34,12 @@ mod engines;
 mod erasure;
 mod export;
 mod files;
+mod forward;
 mod games;
 mod inspect;
 mod league;
 mod lifecycle;
+mod matches;
 mod messages;
 mod npm;
 mod operate;
@@ -47,6 +49,7 @@ mod progress;
 mod ready;
 mod rules;
 mod serve;
+mod server_file;
 mod settings;
 mod shell;
 mod table;
@@ -122,11 +125,11 @@ fn print_clap_error(clap_error: &clap::Error) -> ExitCode {
 
 fn run(matches: &ArgMatches) -> ExitCode {
     match matches.subcommand() {
-        Some(("dev", flags)) => match flags.get_one::<u16>(NODES) {
-            None | Some(1) => serve(Mode::Dev, flags),
-            Some(nodes) => serve_cluster(flags, *nodes),
+        Some(("dev", flags)) => dev(flags),
+        Some(("run", flags)) => match load(Mode::Run, flags) {
+            Ok(settings) => serve(settings, flags),
+            Err(bad) => reject_settings(&bad),
         },
-        Some(("run", flags)) => serve(Mode::Run, flags),
         Some(("demo", _)) => demo(),
         Some(("cluster", flags)) => flags
             .subcommand()
@@ -155,6 +158,13 @@ fn run(matches: &ArgMatches) -> ExitCode {
             let name = format!("webhook {verb}");
             operate::command(&name, sub_flags, async |target: &_, flags: &_| {
                 webhook::run(verb, target, flags).await
+            })
+        }
+        Some(("matches", flags)) => {
+            let (verb, sub_flags) = flags.subcommand().unwrap_or(("list", flags));
+            let name = format!("matches {verb}");
+            operate::command(&name, sub_flags, async |target: &_, flags: &_| {
+                matches::run(verb, target, flags).await
             })
         }
         Some(("console", flags)) => operate::command("console", flags, console::console),
@@ -191,7 +201,8 @@ fn command() -> Command {
             Mode::Dev,
             Command::new("dev")
                 .about("Run a self-contained server on loopback, for development and tests")
-                .arg(nodes),
+                .arg(nodes)
+                .args(server_file::dev_args()),
         ))
         .subcommand(with_settings(
             Mode::Run,
@@ -199,6 +210,7 @@ fn command() -> Command {
         ))
         .subcommand(cluster::command().subcommands(lifecycle::cluster_commands()))
         .subcommands(inspect::commands())
+        .subcommand(matches::command())
         .subcommand(ban::command())
         .subcommand(erasure::command())
         .subcommand(webhook::command())
@@ -297,11 +309,7 @@ fn with_settings(mode: Mode, command: Command) -> Command {
     command.after_help("Use --help to list all settings.").after_long_help("")
 }
 
-fn serve(mode: Mode, flags: &ArgMatches) -> ExitCode {
-    let settings = match load(mode, flags) {
-        Ok(settings) => settings,
-        Err(bad) => return reject_settings(&bad),
-    };
+fn serve(settings: Settings, flags: &ArgMatches) -> ExitCode {
     telemetry::init(&settings);
     for warning in &settings.warnings {
         tracing::warn!("{warning}");
@@ -315,21 +323,50 @@ fn serve(mode: Mode, flags: &ArgMatches) -> ExitCode {
     }
 }
 
-fn serve_cluster(flags: &ArgMatches, nodes: u16) -> ExitCode {
-    let checked = load(Mode::Dev, flags)
-        .and_then(|settings| settings.check_for_dev_cluster(nodes).map(|()| settings));
-    let settings = match checked {
+fn dev(flags: &ArgMatches) -> ExitCode {
+    let failed = |error: &dyn std::fmt::Display| {
+        print_error(&format!("serverv2 dev: {error}"));
+        ExitCode::from(FAILED)
+    };
+    let nodes = flags.get_one::<u16>(NODES).copied().unwrap_or(1);
+    let site = match server_file::DevSite::start(flags, nodes) {
+        Ok(site) => site,
+        Err(error) => return failed(&error),
+    };
+    let mut sources = sources(flags);
+    for (name, value) in site.iter().flat_map(|it| &it.settings) {
+        if *name == "PACKS_DIR" || std::env::var_os(name).is_none() {
+            sources.flags.entry(name).or_insert_with(|| value.clone());
+        }
+    }
+    let settings = match load_from(Mode::Dev, &sources) {
         Ok(settings) => settings,
         Err(bad) => return reject_settings(&bad),
     };
-    let given =
-        dev_cluster::ParentArgs { flags: given(flags), file: flags.get_one(CONFIG).cloned() };
-    match dev_cluster::serve(&settings, &given, nodes) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            print_error(&format!("serverv2 dev: {error}"));
-            ExitCode::from(FAILED)
+    let api_port = site.as_ref().and_then(|it| it.api_port).filter(|it| *it != settings.port);
+    if let Some(site) = &site {
+        let lobby = api_port.map(|it| format!(", with the lobby also on port {it}"));
+        output::print(&format!("serving {}{}", site.games, lobby.unwrap_or_default()));
+    }
+    if nodes > 1 {
+        let front = site.as_ref().map(|_| dev_cluster::Front { port: settings.port, api_port });
+        let port = front.as_ref().map_or(settings.port, dev_cluster::Front::first_node_port);
+        let settings = Settings { port, ..settings };
+        if let Err(bad) = settings.check_for_dev_cluster(nodes) {
+            return reject_settings(&bad);
         }
+        let given = dev_cluster::ParentArgs { flags: sources.flags, file: sources.file, front };
+        let served = dev_cluster::serve(&settings, &given, nodes);
+        return served.map_or_else(|error| failed(&error), |()| ExitCode::SUCCESS);
+    }
+    let at = |port| std::net::SocketAddr::new(settings.bind_host, port);
+    let forwarded = api_port.map(|port| match settings.port {
+        0 => Err("the lobby's own port needs a --port other than 0".to_owned()),
+        node => forward::start(at(port), "--api-port", vec![at(node)]),
+    });
+    match forwarded {
+        Some(Err(error)) => failed(&error),
+        _ => serve(settings, flags),
     }
 }
 
@@ -356,7 +393,11 @@ fn sources(flags: &ArgMatches) -> Sources<'static> {
 }
 
 fn load(mode: Mode, flags: &ArgMatches) -> Result<Settings, config::InvalidSettings> {
-    let mut settings = config::load(mode, &sources(flags))?;
+    load_from(mode, &sources(flags))
+}
+
+fn load_from(mode: Mode, sources: &Sources<'_>) -> Result<Settings, config::InvalidSettings> {
+    let mut settings = config::load(mode, sources)?;
     let variables: Vec<_> =
         std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
     settings.warnings.extend(config::misspelt_variables(&variables));

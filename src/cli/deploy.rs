@@ -15,6 +15,7 @@ use self::link::{Exit, Failure, Link};
 use self::packs::Source;
 use self::plan::Plan;
 use super::args::switch;
+use super::server_file;
 
 const DIR: &str = "DIR";
 const DEFAULT: &str = "DEFAULT";
@@ -24,10 +25,13 @@ const STARTER: &str = "starter";
 
 /// Returns the `deploy` command.
 pub(super) fn command() -> Command {
-    let dirs =
-        Arg::new(DIR).value_parser(value_parser!(PathBuf)).num_args(1..).required(true).help(
-            "A built pack, or a directory of packs. The id in each pack.json names its game.",
-        );
+    let help = "A built pack, a directory of packs, or the file of a boardgame.io server. The id in each pack.json \
+                names its game.";
+    let dirs = Arg::new(DIR)
+        .value_parser(value_parser!(PathBuf))
+        .num_args(1..)
+        .required_unless_present(server_file::GAME)
+        .help(help);
     let default = Arg::new(DEFAULT)
         .long("default")
         .value_name("GAME")
@@ -46,6 +50,7 @@ pub(super) fn command() -> Command {
         rollback,
         plan::dry_run_flag(),
     ]))
+    .args(server_file::flags())
 }
 
 /// Runs the `deploy` command.
@@ -54,7 +59,11 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
 }
 
 async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
-    let mut sources = read(flags)?;
+    let named = flags.get_many::<PathBuf>(DIR).into_iter().flatten();
+    let (files, mut dirs): (Vec<_>, Vec<_>) = named.partition(|it| server_file::is_script(it));
+    let built = server_file::build_once(flags, &files).map_err(|it| Exit::Refused.because(it))?;
+    dirs.extend(built.as_ref().map(|it| &it.dir));
+    let mut sources = read(&dirs)?;
     let mut plan = Plan::new(link).await?;
     for source in &mut sources {
         source.adapt(&plan.cluster.engines)?;
@@ -103,9 +112,9 @@ fn has_only_placeholder(plan: &Plan) -> bool {
 }
 
 /// Reads the named packs, each of which must be another game.
-fn read(flags: &ArgMatches) -> Result<Vec<Source>, Failure> {
+fn read(dirs: &[&PathBuf]) -> Result<Vec<Source>, Failure> {
     let mut sources: Vec<Source> = Vec::new();
-    for named in flags.get_many::<PathBuf>(DIR).into_iter().flatten() {
+    for named in dirs {
         let dirs = pack_dirs(named).map_err(|error| Exit::Usage.because(error.to_string()))?;
         if dirs.is_empty() {
             let text = format!("{} has no pack.json, and no directory with one", named.display());

@@ -29,6 +29,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::advice::FOR_RESOURCE_LIMIT;
+use super::forward;
 
 /// Delay before restarting a node that died.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -45,6 +46,8 @@ pub(super) enum DevClusterError {
     Signals(std::io::Error),
     #[error("find free ports: {0}; specify a port with --port")]
     Ports(std::io::Error),
+    #[error("{0}")]
+    Forward(String),
     #[error(transparent)]
     Secret(#[from] SecretError),
     #[error("start node {0}: {1}; {FOR_RESOURCE_LIMIT}")]
@@ -72,6 +75,30 @@ pub(super) struct ParentArgs {
     pub(super) flags: BTreeMap<&'static str, String>,
     /// The configuration file.
     pub(super) file: Option<PathBuf>,
+    /// The ports of a boardgame.io server.
+    pub(super) front: Option<Front>,
+}
+
+/// Ports that lead to whichever node is running.
+pub(super) struct Front {
+    pub(super) port: u16,
+    pub(super) api_port: Option<u16>,
+}
+
+impl Front {
+    /// Returns the first node's own port. A front end often has the next ones.
+    pub(super) fn first_node_port(&self) -> u16 {
+        if self.port == 0 { 0 } else { self.port.saturating_add(101) }
+    }
+
+    /// Listens, and returns the URL.
+    fn open(&self, settings: &Settings, nodes: &[SocketAddr]) -> Result<String, String> {
+        let open = |port, flag| {
+            forward::start(SocketAddr::new(settings.bind_host, port), flag, nodes.to_vec())
+        };
+        self.api_port.map(|port| open(port, "--api-port")).transpose()?;
+        Ok(format!("http://{}", open(self.port, "PORT")?))
+    }
 }
 
 /// Runs a cluster of `nodes` nodes until asked to stop.
@@ -205,6 +232,8 @@ struct ClusterPlan {
     ports: BTreeMap<u64, NodePorts>,
     /// The secret that is stored next to the nodes' directories, if none is configured.
     jwt_secret: Option<Secret>,
+    /// The URL that leads to whichever node is running.
+    front: Option<String>,
 }
 
 /// A node's ports, which stay the same across restarts.
@@ -247,7 +276,11 @@ impl ClusterPlan {
         let file = given.file.iter().map(|path| format!("--config={}", path.display()));
         let dir = base_dir(settings);
         let jwt_secret = settings.jwt_secret.is_none().then(|| stored_secret(&dir)).transpose()?;
+        let nodes: Vec<_> =
+            ports.values().map(|it| SocketAddr::new(settings.bind_host, it.http)).collect();
+        let front = given.front.as_ref().map(|it| it.open(settings, &nodes));
         Ok(Self {
+            front: front.transpose().map_err(DevClusterError::Forward)?,
             settings: settings.clone(),
             shared_args: flags.chain(secrets).chain(file).collect(),
             dir,
@@ -305,11 +338,14 @@ impl ClusterPlan {
         if let Some(game) = game {
             text += &format!("\x20 Game       {game}\n");
         }
-        let first = ready.values().next().map(|it| it.url.as_str());
+        if let Some(url) = &self.front {
+            text += &format!("\x20 Any node   {url}\n");
+        }
+        let first = self.front.as_deref().or_else(|| Some(ready.values().next()?.url.as_str()));
         if let Some(url) = first.filter(|_| self.settings.pages.play) {
             text += &format!("\x20 Play       {url}/play/\n");
         }
-        if let Some(url) = first.filter(|_| workbench::rules_dir(&self.settings).is_some()) {
+        if let Some(url) = first.filter(|_| workbench::has_page(&self.settings)) {
             text += &format!("\x20 Rules      {url}/rules/\n");
         }
         if self.settings.pages.console {

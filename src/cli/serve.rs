@@ -187,6 +187,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     }
     if app.settings.mode == Mode::Dev
         && let Some(page) = workbench::router(&app)
+        && workbench::has_page(&app.settings)
     {
         extra_routes = extra_routes.merge(page);
     }
@@ -316,7 +317,7 @@ async fn announce(app: Arc<App>, bound: SocketAddr, is_child: bool) {
     if app.settings.pages.play {
         text += &format!("  Play       {url}/play/\n");
     }
-    if *mode == Mode::Dev && workbench::rules_dir(&app.settings).is_some() {
+    if *mode == Mode::Dev && workbench::has_page(&app.settings) {
         text += &format!("  Rules      {url}/rules/\n");
     }
     if app.settings.pages.console && *mode == Mode::Dev {

@@ -270,7 +270,7 @@ export async function buildServers(paths, out, options, observer) {
     // The version of a pack must not depend on where this package is.
     const outputFiles = (result.outputFiles ?? []).map(({ path: from, text, contents, hash }) => ({
       ...{ contents, hash, path: from.replace(outfile, () => path) },
-      text: text.replaceAll(`// ${relative(root, OWN_DIR)}/`, '// serverv2-boardgame-io/'),
+      text: text.replaceAll(`${relative(root, OWN_DIR)}/`, 'serverv2-boardgame-io/'),
     }))
     await writeRules(
       esbuild,

@@ -256,7 +256,8 @@ impl Settings {
         require(self.peers.is_empty(), "PEERS must not be set".into());
         require(self.peer_bind.is_none(), "PEER_BIND must not be set".into());
         require(self.agent_bind.is_none(), "AGENT_BIND must not be set".into());
-        require(self.pages.console_bind.is_none(), "CONSOLE_BIND must not be set".into());
+        let has_own_port = self.pages.console_bind.is_none_or(|it| it.port() == 0);
+        require(has_own_port, "CONSOLE_BIND must not be set, except with port 0".into());
         require(self.instance_id == "node-1", "CLUSTER_INSTANCE_ID must not be set".into());
         require(self.cluster_enabled, "CLUSTER_ENABLED must not be \"false\"".into());
         if problems.is_empty() { Ok(()) } else { Err(InvalidSettings(problems)) }

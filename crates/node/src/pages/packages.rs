@@ -30,13 +30,18 @@ pub(super) fn tarball(name: &str) -> Option<Response> {
 
 /// Returns the tarball of one of [`WEB_DIRS`].
 pub fn pack_web(dir: &str) -> io::Result<Vec<u8>> {
+    pack(web_files(dir)?)
+}
+
+/// Returns the names and contents of the files in one of [`WEB_DIRS`].
+pub fn web_files(dir: &str) -> io::Result<Vec<(String, Bytes)>> {
     let mut files = Vec::new();
     for path in web::paths().iter().filter(|path| *path != UNPUBLISHED) {
         if let Some((_, name)) = path.split_once('/').filter(|(first, _)| *first == dir) {
             files.push((name.to_owned(), web::read(path).ok_or(io::ErrorKind::NotFound)?));
         }
     }
-    pack(files)
+    Ok(files)
 }
 
 /// Returns the tarball of a package with these names and contents. Scripts and ELF files are executable.

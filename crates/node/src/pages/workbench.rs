@@ -103,6 +103,12 @@ pub fn rules_dir(settings: &Settings) -> Option<PathBuf> {
     rules_dirs(settings).next()
 }
 
+/// Whether the page has a game to show. One for boardgame.io's own clients has no battles, and its rules are only watched.
+pub fn has_page(settings: &Settings) -> bool {
+    rules_dirs(settings)
+        .any(|dir| !matches!(pack::read(&dir), Ok(Some(it)) if it.boardgame.is_some()))
+}
+
 pub(crate) fn read(dir: &Path) -> Result<LocalPack, Box<SceneError>> {
     let error = match pack::read_local(dir) {
         Ok(Some(local)) => return Ok(local),

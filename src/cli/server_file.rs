@@ -1,0 +1,169 @@
+//! `serverv2 dev server.js` and `serverv2 deploy server.js`: runs the builder that turns the file of a boardgame.io server
+//! into packs. All that it writes is in the user's cache.
+
+mod tools;
+
+use std::ffi::OsString;
+use std::io::{BufRead as _, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+
+use clap::{Arg, ArgAction, ArgMatches, value_parser};
+use serde::Deserialize;
+
+/// The flag that names games without a file.
+pub(super) const GAME: &str = "game";
+const API_PORT: &str = "api-port";
+const FILE: &str = "FILE";
+/// The port of boardgame.io's examples.
+const USUAL_PORT: u16 = 8000;
+
+/// The builder's flags, with the names of their values. Those whose help begins with `+` can be repeated.
+const FLAGS: [(&str, Option<&str>, &str); 11] = [
+    (GAME, Some("FILE#EXPORT"), "+A game, in place of those in the server's file."),
+    ("site", Some("DIR"), "The files to serve at /, in place of those of koa-static."),
+    ("no-site", None, "Serve no files."),
+    ("origin", Some("ORIGIN"), "+An origin that may call the lobby, in place of the file's."),
+    ("sources", Some("DIR"), "+Where to look for the events that the front end calls."),
+    ("keep", Some("TIME"), "How long an idle match is kept, such as 12h or 30d."),
+    ("match-ids", Some("ALPHABET:LENGTH"), "The form of new matches' ids."),
+    ("engine", Some("ENGINE"), "Run the games in Node.js, such as node-26."),
+    ("ignore-auth", None, "Build although the file's login check is lost."),
+    ("open-hands", None, "Accept that before boardgame.io 0.43, anybody can see any hand."),
+    ("spectators", None, "Give spectators whatever playerView returns for them."),
+];
+
+fn flag(name: &'static str, help: &'static str) -> Arg {
+    Arg::new(name).long(name).help(help).help_heading("boardgame.io").hide_short_help(true)
+}
+
+/// Returns the builder's flags.
+pub(super) fn flags() -> impl Iterator<Item = Arg> {
+    FLAGS.into_iter().map(|(name, value, help)| match (value, help.strip_prefix('+')) {
+        (None, _) => flag(name, help).action(ArgAction::SetTrue),
+        (Some(value), None) => flag(name, help).value_name(value),
+        (Some(value), Some(help)) => flag(name, help).value_name(value).action(ArgAction::Append),
+    })
+}
+
+/// Whether a path names JavaScript or TypeScript. A pack's directory may be named `chess.js`.
+pub(super) fn is_script(path: &Path) -> bool {
+    let types = ["js", "jsx", "mjs", "cjs", "ts", "tsx", "mts", "cts"];
+    path.extension().is_some_and(|found| types.iter().any(|it| found == *it)) && !path.is_dir()
+}
+
+/// Returns the arguments of `dev`.
+pub(super) fn dev_args() -> impl Iterator<Item = Arg> {
+    let script = |text: &str| {
+        let expected = "expected the JavaScript or TypeScript file of a boardgame.io server";
+        is_script(Path::new(text)).then(|| PathBuf::from(text)).ok_or(expected)
+    };
+    let files = Arg::new(FILE).value_parser(script).num_args(1..).help(
+        "The file of a boardgame.io server. Its games, ports and site are served without running it.",
+    );
+    let api_port = flag(API_PORT, "A second port for the lobby, in place of the file's.")
+        .value_name("PORT")
+        .value_parser(value_parser!(u16).range(1..));
+    [files.conflicts_with("PACKS_DIR"), api_port].into_iter().chain(flags())
+}
+
+/// Returns the builder's flags that were given. Fails if they have nothing to apply to.
+fn given(flags: &ArgMatches, files: &[&PathBuf]) -> Result<Option<Vec<OsString>>, String> {
+    let mut args = Vec::new();
+    for (name, value, _) in FLAGS {
+        if value.is_some() {
+            let values = flags.get_many::<String>(name).into_iter().flatten();
+            args.extend(values.map(|it| format!("--{name}={it}")));
+        } else if flags.get_flag(name) {
+            args.push(format!("--{name}"));
+        }
+    }
+    if files.is_empty() && !flags.contains_id(GAME) {
+        let needs = |arg| format!("{arg} needs the file of a boardgame.io server, or --game");
+        return args.first().map_or(Ok(None), |arg| Err(needs(arg)));
+    }
+    let args = args.into_iter().chain(["--".to_owned()]).map(OsString::from);
+    Ok(Some(args.chain(files.iter().map(OsString::from)).collect()))
+}
+
+/// What the builder has read.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Report {
+    games: Vec<String>,
+    port: Option<u16>,
+    api_port: Option<u16>,
+}
+
+/// Packs that exist until this is dropped.
+pub(super) struct Built {
+    /// The directory of the packs.
+    pub(super) dir: PathBuf,
+    builder: Child,
+}
+
+impl Drop for Built {
+    fn drop(&mut self) {
+        // It may have exited, and may have written nothing.
+        let _ = self.builder.kill();
+        let _ = self.builder.wait();
+        let _ = std::fs::remove_dir_all(&self.dir);
+    }
+}
+
+/// Starts the builder, and waits for its first packs. It prints its own warnings and errors.
+fn build(dir: PathBuf, own: &[&str], args: Vec<OsString>) -> Result<(Built, Report), String> {
+    let mut command = tools::builder()?;
+    command.arg("--out").arg(&dir).args(own).args(args);
+    let builder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+    let mut built = Built { dir, builder: builder.map_err(|it| format!("start node: {it}"))? };
+    let line = built.builder.stdout.as_mut().and_then(|it| BufReader::new(it).lines().next());
+    let report = line.and_then(|line| serde_json::from_str(&line.ok()?).ok());
+    Ok((built, report.ok_or("the games were not built")?))
+}
+
+/// Builds the servers' files for production, unless there is nothing to build.
+pub(super) fn build_once(flags: &ArgMatches, files: &[&PathBuf]) -> Result<Option<Built>, String> {
+    let Some(args) = given(flags, files)? else { return Ok(None) };
+    let dir = tools::cache()?.join(format!("deploy-{}", std::process::id()));
+    build(dir, &["--production"], args).map(|(built, _)| Some(built))
+}
+
+/// A server's file that `dev` serves. Its packs are built again on every save.
+pub(super) struct DevSite {
+    /// The settings that it implies, which a flag or a variable overrides.
+    pub(super) settings: Vec<(&'static str, String)>,
+    /// The lobby's own port, if it has one.
+    pub(super) api_port: Option<u16>,
+    /// The games' names.
+    pub(super) games: String,
+    _built: Built,
+}
+
+impl DevSite {
+    /// Builds the files that `dev` names, if it names any.
+    pub(super) fn start(flags: &ArgMatches, nodes: u16) -> Result<Option<Self>, String> {
+        let files: Vec<_> = flags.get_many::<PathBuf>(FILE).into_iter().flatten().collect();
+        let Some(args) = given(flags, &files)? else { return Ok(None) };
+        let first = files.first().map_or(Path::new("."), |it| it.as_path());
+        let first = first.canonicalize().map_err(|it| format!("{}: {it}", first.display()))?;
+        // A single node's data does not fit a cluster.
+        let dir = tools::cache()?.join(format!("dev-{}-{nodes}", tools::name_of(&first)));
+        let api_port = flags.get_one::<u16>(API_PORT).copied();
+        // The builder only needs to know which ports it need not ask for.
+        let mut own = vec!["--watch"];
+        own.extend(flags.contains_id("PORT").then_some("--port=given"));
+        own.extend(api_port.map(|_| "--api-port=given"));
+        let (built, report) = build(dir.join(format!("packs-{}", std::process::id())), &own, args)?;
+        let settings = vec![
+            ("PACKS_DIR", built.dir.display().to_string()),
+            ("DATA_DIR", dir.join("data").display().to_string()),
+            ("PORT", report.port.unwrap_or(USUAL_PORT).to_string()),
+            // The site's scripts must not share the console's origin, and it may have a /play/ of its own.
+            ("CONSOLE_BIND", "127.0.0.1:0".to_owned()),
+            ("PLAY_PAGE", "false".to_owned()),
+        ];
+        let (api_port, games) = (api_port.or(report.api_port), report.games.join(", "));
+        Ok(Some(Self { settings, api_port, games, _built: built }))
+    }
+}
