@@ -52,6 +52,7 @@ fn scripted(more: &str) -> ScriptedEngine {
         rule_sets: files.map(|(name, text)| (name.to_owned(), text.into())).into(),
         seats: Default::default(),
         nodejs: None,
+        boardgame: None,
     };
     ScriptedEngine::new(bundle.into()).unwrap()
 }

@@ -9,10 +9,11 @@ use std::time::Duration;
 use serverv2_machine::limits::{MATCH_ID_BYTES_MAX, MATCH_VALUE_BYTES_MAX, SEATS_MAX};
 use serverv2_machine::{
     ChangeMatch, CreateMatch, Credential, GameId, InMatch, KeyScope, MatchChange, MatchKey,
-    MatchRejection, MatchesView, Rejection, ScopedKey, SeatProof,
+    MatchRejection, MatchesView, PacksView, Rejection, ScopedKey, SeatProof,
 };
+use tokio::time::sleep;
 
-use super::{Claim, MatchError, MatchInfo, held};
+use super::{Claim, MatchError, MatchInfo, RETRY_DELAY, held};
 use crate::{Service, millis};
 
 /// Maximum number of matches in a listing.
@@ -149,6 +150,10 @@ impl Service {
         }
         let game = self.cluster.read(|machine, _| machine.game(Some(new.game.as_str()))).value;
         let pack = game.map_err(|_| MatchError::Unknown)?.pack;
+        // A new cluster offers its games before it has stored their rules.
+        while !self.cluster.read(|_, records| PacksView::new(records).is_complete(&pack)).value {
+            sleep(RETRY_DELAY).await;
+        }
         let setup_data: Option<Arc<str>> = new.setup_data.as_deref().map(Arc::from);
         let data = setup_data.clone();
         let state = self
