@@ -4,9 +4,8 @@
 /** @import { BuildOptions } from './build.js' */
 /** @import { Project } from './project.js' */
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 
 import {
   adviceFor,
@@ -19,19 +18,17 @@ import {
   seatsFor,
   variableAdviceFor,
 } from './advice.js'
+import { BUILT, commonOptions, mergedOf, OWN_DIR, ownFilesOf, rulesOptions } from './bundler.js'
 import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
-import { NEXT_ID } from './ids.js'
-import { bundlerImports, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
-import { BOARD_CALLS, failingModule, inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
-import { checkFetched, filesIn, findPackage, importPackage, readProject, readText } from './project.js'
+import { globalsOf, nonStrictPackages } from './imports.js'
+import { failingModule, inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
+import { checkFetched, filesIn, importPackage, readProject, readText } from './project.js'
 import { styles, surroundingsOf } from './styles.js'
 
 /** A board expects a white page. The styles of a project's own page may be in a layer, so these are in an earlier one. */
 const BLANK_PAGE =
   ':root{color-scheme:light}body{display:flow-root;margin:0;padding:16px;background:#fff;color:#000;font-family:system-ui,sans-serif}'
 const PROJECT_PAGE = '@layer blank{body{background:#fff;color:#000}}'
-/** The part of the pack's assets that each build replaces. */
-const BUILT = 'built'
 /** Finds a rule set that may supply `setupData`. */
 const HAS_SETTINGS = /^[\s["']*(settings|options)\b/m
 /** Finds a rule set that needs `seats` in pack.json, even for two. */
@@ -40,7 +37,6 @@ const NEEDS_SEATS = /^[\s"']*(seats|sides|cooperative|fill_after)\b/m
 const STAGES = /(activePlayers|setStage)(?!["']?\s*:\s*false)/i
 /** Finds what can make `enumerate` return an event. */
 const LISTED_EVENT = /\bevent["']?\s*[:,}]|GAME_EVENT/
-export const OWN_DIR = dirname(fileURLToPath(import.meta.url))
 
 /** @param {BuildOptions} [options] */
 export async function build(options = {}) {
@@ -163,72 +159,9 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   return isBuilt && rules.isBuilt
 }
 
-/** @param {EsbuildOptions} common @param {EsbuildOptions} own @param {() => boolean} usesChat */
-export function rulesOptions(common, own, usesChat) {
-  /** @type {EsbuildOptions} */
-  const options = { ...common, entryPoints: ['./src/rules'], format: 'cjs', target: 'es2022', sourcemap: true, ...own, ...mergedOf(common) }
-  options.loader = { '.css': 'empty', '.module.css': 'empty', '.scss': 'empty', '.sass': 'empty', ...options.loader }
-  // QuickJS spreads a string as if it were empty, and Node.js 20 is slow to add a key to the result of a spread.
-  options.supported = { 'object-rest-spread': false, ...options.supported }
-  options.inject = [join(OWN_DIR, 'draws.js'), ...(options.inject ?? [])]
-  options.plugins = [rulesModules(usesChat), ...(common.plugins ?? [])]
-  return options
-}
-
 /** Returns the text of some files below a directory. @param {string} dir @param {RegExp} names */
 const textIn = (dir, names) =>
   filesIn(dir).reduce((text, file) => (names.test(file) ? `${text}\n${readText(join(dir, file), { fatal: false })}` : text), '')
-
-/** Returns the files outside packages, and all that relative imports lead to from there. @param {import('esbuild').Metafile['inputs']} inputs */
-export function ownFilesOf(inputs) {
-  const files = new Set(Object.keys(inputs).filter(file => !file.includes('node_modules')))
-  for (const file of files) {
-    for (const { original, path } of inputs[file]?.imports ?? []) if (original?.startsWith('.')) files.add(path)
-  }
-  return [...files]
-}
-
-/** The options that have the author's own among them. @param {EsbuildOptions} options */
-const mergedOf = ({ loader, define }) => ({ loader, define })
-
-/** @param {string[]} dirs @param {Project | undefined} project @param {boolean} hasAssets @param {EsbuildOptions} own @returns {EsbuildOptions} */
-export function commonOptions(dirs, project, hasAssets, own) {
-  /** @param {string} dir @returns {string[]} */
-  const above = dir => (dirname(dir) === dir ? [] : [join(dir, 'node_modules'), ...above(dirname(dir))])
-  const types = MEDIA.flatMap(type => [type, type.toUpperCase()])
-  const tsconfig = project && join(project.root, 'tsconfig.app.json')
-  const env = { ...project?.env, NODE_ENV: 'production' }
-  return {
-    absWorkingDir: dirs[0],
-    bundle: true,
-    write: false,
-    metafile: true,
-    platform: 'browser',
-    // React has had the new runtime since 16.14.
-    jsx: findPackage('react', dirs) && !findPackage('react/jsx-runtime', dirs) ? 'transform' : 'automatic',
-    logLevel: project ? 'error' : 'warning',
-    // If this package is linked, it does not lie below the project's packages.
-    nodePaths: [...dirs.flatMap(above), ...(process.env.NODE_PATH ? [process.env.NODE_PATH] : [])].filter(existsSync),
-    ...(tsconfig && existsSync(tsconfig) && { tsconfig }),
-    ...(hasAssets && { publicPath: 'assets', assetNames: `${BUILT}/[name]-[hash]` }),
-    ...own,
-    loader: {
-      '.js': 'jsx',
-      '.md': 'text',
-      ...Object.fromEntries(types.map(type => [`.${type}`, hasAssets ? 'file' : 'dataurl'])),
-      ...own.loader,
-    },
-    define: {
-      'process.env': JSON.stringify(env),
-      'process.env.NODE_ENV': '"production"',
-      'import.meta.env': JSON.stringify({ ...env, MODE: 'production', PROD: true, DEV: false, SSR: false, BASE_URL: '/' }),
-      global: 'globalThis',
-      ...project?.define,
-      ...own.define,
-    },
-    plugins: [...(own.plugins ?? []), bundlerImports(dirs, project), nodeModules(dirs)],
-  }
-}
 
 /**
  * Builds one file of the pack, and goes on doing so with `watch`.
@@ -296,26 +229,5 @@ const lookEntry = (dirs, page, imports) => ({
       const isMissing = !pluginData && (await resolve(path, { kind, resolveDir, pluginData: { isNested: true } })).errors.length > 0
       return isMissing ? { path: join(OWN_DIR, 'legacy-root.js') } : undefined
     })
-  },
-})
-
-/** Tells the rules about the board, and lets ids.js supply the results of `uniqueId`. @param {() => boolean} usesChat @returns {Plugin} */
-const rulesModules = usesChat => ({
-  name: 'rules-modules',
-  setup({ onLoad }) {
-    const facts = `boardCalls = '${BOARD_CALLS}', usesStages = true, listsEvents = true, botsCanMove = true`
-    onLoad({ filter: /board\.js$/ }, ({ path }) =>
-      dirname(path) === OWN_DIR ? { contents: `export const usesChat = ${usesChat()}, ${facts}` } : undefined,
-    )
-    onLoad(
-      { filter: /node_modules.(lodash|underscore).*(uniqueId|lodash|core|uniqueid.index|underscore[\w-]*)(\.min)?\.[cm]?js$/ },
-      ({ path }) => ({
-        contents: readFileSync(path.replace(/[.-]min\.js$/, '.js'), 'utf8').replace(
-          '++idCounter',
-          `(globalThis.${NEXT_ID}?.(idCounter) ?? ++idCounter)`,
-        ),
-        loader: 'js',
-      }),
-    )
   },
 })

@@ -1,14 +1,15 @@
 // Builds the games of boardgame.io servers into packs whose matches their own clients play.
 
 /** @import { BuildResult, Plugin } from 'esbuild' */
+/** @import { Calls } from './calls.js' */
 /** @import { GameSource, ServerFile } from './server-file.js' */
 
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
-import { basename, dirname, join, relative, resolve, sep } from 'node:path'
+import { basename, dirname, join, parse, relative, resolve, sep } from 'node:path'
 import { parseEnv } from 'node:util'
 
 import { variableAdviceFor } from './advice.js'
-import { commonOptions, OWN_DIR, ownFilesOf, rulesOptions } from './build.js'
+import { commonOptions, OWN_DIR, ownFilesOf, rulesOptions } from './bundler.js'
 import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
 import { inspectRules, replace, writeRules } from './output.js'
 import { findPackage, importPackage, readText } from './project.js'
@@ -20,6 +21,7 @@ import { Evaluator } from './values.js'
  *   'api-port'?: string, 'match-ids'?: string, 'no-site'?: boolean, 'ignore-auth'?: boolean, 'open-hands'?: boolean,
  *   spectators?: boolean, production?: boolean }} Options As on the command line.
  */
+/** @typedef {Awaited<ReturnType<typeof bundleGames>>[number]} Bundled */
 /** @typedef {{ warn: (text: string) => void, watch: (path: string) => void }} Observer `watch` gets what a build depends on. */
 
 const SOURCE = /(?<!\.(test|spec|stories|min|d))\.([cm]?[jt]sx?|vue|svelte|html)$/
@@ -88,10 +90,10 @@ async function describe(path, root, options, { warn, watch }) {
   /** @type {ServerFile} */
   let server = { games: [], findings: [], origins: !options.production && /localhost:\d+/ }
   if (path) {
-    const { parse } = await importPackage('@babel/parser', [OWN_DIR, root], 'reading a server')
+    const parser = await importPackage('@babel/parser', [OWN_DIR, root], 'reading a server')
     /** @type {Record<string, string | undefined>} */
     const env = { ...process.env, ...(options.production && { NODE_ENV: 'production' }) }
-    const values = new Evaluator(parse, root, env)
+    const values = new Evaluator(parser.parse, root, env)
     const stored = join(root, '.env')
     const { dependencies, devDependencies, scripts } = manifestOf(root)
     const loaders = JSON.stringify([dependencies, devDependencies, scripts])
@@ -102,7 +104,7 @@ async function describe(path, root, options, { warn, watch }) {
       if (loadsEnv && existsSync(stored)) for (const [name, value] of Object.entries(parseEnv(readText(stored)))) env[name] ??= value
       server = readServerFile(values, path)
     } finally {
-      values.files.keys().forEach(watch)
+      for (const file of values.files.keys()) watch(file)
     }
     if (env.API_SECRET && (options.production || !process.env.API_SECRET)) {
       const text = `${process.env.API_SECRET ? 'the environment' : relative('.', stored)} has API_SECRET, but the lobby asks for it only if the nodes have that setting`
@@ -179,7 +181,7 @@ async function bundleGames(esbuild, source, root, { spectators }, { warn, watch 
     try {
       const inspected = /** @type {import('./advice.js').Inspected} */ (inspectRules(result, outfile))
       count = inspected.rules.siblings()
-      games.push({ ...inspected, name: inspected.engine.game.name, place: source.place, version, minor, files, result, outfile })
+      games.push({ ...inspected, name: String(inspected.engine.game.name), place: source.place, version, minor, files, result, outfile })
     } catch (error) {
       const text = String(/** @type {Error} */ (error)?.message ?? error)
       throw new Error(`${source.place}: ${text.replace(/^toRules\(\) takes/, 'this must be').replace('src/rules', 'the game')}`)
@@ -195,7 +197,16 @@ function projectOf(root, files) {
   return [top]
 }
 
-/** Throws if a game cannot be served, and warns if it may not work. @param {Awaited<ReturnType<typeof bundleGames>>[number]} built @param {Options} options @param {Observer['warn']} warn */
+/** Whether a file belongs to a game, also to a compiled copy or to one that is not served. @param {string} file @param {string} text @param {string[]} ruleFiles */
+function isRules(file, text, ruleFiles) {
+  const { name } = parse(file)
+  const isCopy = !/^(index|main|app)$/i.test(name) && ruleFiles.some(it => parse(it).name === name)
+  const hasGame = /\bmoves["']?\s*:\s*\{/.test(text) && /\b(setup|turn|phases)["']?\s*[:(,]/.test(text)
+  const hasMove = /\(\s*\{(?=[^{}]*\bG\b)[^{}]*\bevents\b/.test(text) && !/\bmoves\??\.\w+\(/.test(text)
+  return isCopy || hasGame || hasMove || ruleFiles.includes(file)
+}
+
+/** Throws if a game cannot be served, and warns if it may not work. @param {Bundled} built @param {Options} options @param {Observer['warn']} warn */
 function check({ game, engine, warned, name, place, version, minor }, options, warn) {
   if (game.minPlayers > SEATS_MAX)
     throw new Error(`${place}: ${name} needs ${game.minPlayers} players, but a match has at most ${SEATS_MAX}`)
@@ -226,6 +237,9 @@ export async function buildServers(paths, out, options, observer) {
   if (paths.length > 1 && options.game) throw new Error("--game replaces the games of one server's file, not of several")
   /** @type {{ port?: number, apiPort?: number }} */
   const ports = {}
+  /** @type {Set<string>} */
+  const notes = new Set()
+  /** @type {(Bundled & { esbuild: typeof import('esbuild'), root: string, calls: Calls, site?: string, manifest: object })[]} */
   const packs = []
   for (const path of paths.length > 0 ? paths.map(it => resolve(it)) : [undefined]) {
     if (path && !existsSync(path)) throw new Error(`${relative('.', path)}: there is no such file`)
@@ -239,7 +253,8 @@ export async function buildServers(paths, out, options, observer) {
     if (games.length === 0) throw new Error(`${relative('.', String(path))} has no games`)
     const ruleFiles = games.flatMap(it => it.files)
     const sources = sourcesIn(options.sources?.map(it => resolve(it)) ?? projectOf(root, ruleFiles), server.site, observer)
-    const code = sources.map(file => boardCodeOf(readText(file, { fatal: false }), ruleFiles.includes(file)))
+    const texts = sources.map(file => readText(file, { fatal: false }))
+    const code = texts.map((text, at) => boardCodeOf(text, isRules(sources[at], text, ruleFiles)))
     const hasSite = packs.some(it => it.site)
     if (hasSite && server.site && !options.site) warn(`${server.site} is left out, because a cluster serves one site`)
     for (const [at, built] of games.entries()) {
@@ -251,6 +266,12 @@ export async function buildServers(paths, out, options, observer) {
       const calls = callsOf(code, engine.game.moveNames)
       // No match is rated, so a player may end one if the site does so.
       if (code.some(it => /(?<!\bctx\??\.)\bevents\W{1,2}endGame\b/.test(it))) calls['events.endGame'] = true
+      for (const action of Object.keys(calls)) {
+        const word = new RegExp(`\\b${action.split('.').at(-1)}\\b`)
+        const found = code.findIndex(it => word.test(it))
+        const line = texts[found].split('\n').findIndex(it => word.test(it)) + 1
+        notes.add(`players can call ${action}, as in ${relative('.', sources[found])}:${line}`)
+      }
       const site = at === 0 && !hasSite ? server.site : undefined
       const { minPlayers, maxPlayers } = game
       const origins = (minor < 45 && !options.origin) || originsOf(server.origins)
@@ -284,5 +305,5 @@ export async function buildServers(paths, out, options, observer) {
     if (site) symlinkSync(site, join(dirs[at], 'site'))
     replace(join(dirs[at], 'pack.json'), `${JSON.stringify(manifest, null, 2)}\n`)
   }
-  return { packs: dirs, games: packs.map(it => it.name), site: packs.find(it => it.site)?.site, ...ports }
+  return { packs: dirs, games: packs.map(it => it.name), notes: [...notes], ...ports }
 }

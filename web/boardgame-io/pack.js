@@ -8,7 +8,7 @@ const VALUES_MAX = 50_000
 
 /** @typedef {[path: (string | number)[], value: string]} Special A value that JSON lacks. */
 
-/** @param {string} text */
+/** @type {(text: string) => void} */
 let onLoss = text => {
   throw new TypeError(`the state must be plain data, but ${text}`)
 }

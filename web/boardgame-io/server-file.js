@@ -112,7 +112,9 @@ class Reader {
     /** @type {Node[]} */
     let calls = []
     for (const file of files) {
-      calls = file.nodes.filter(it => isCall(it) && `${this.#nameOf(it.callee)}()` === SERVER && values.isReached(it) !== false)
+      calls = file.nodes.filter(
+        (/** @type {Node} */ it) => isCall(it) && `${this.#nameOf(it.callee)}()` === SERVER && values.isReached(it) !== false,
+      )
       if (calls.length > 0 || files.size > FILES_MAX) break
       for (const found of importsOf(file).flatMap(name => values.readImport(name, file) ?? [])) files.add(found)
     }

@@ -36,13 +36,16 @@ function stampOf(path) {
 /** The time of each file when the build read it. @type {Map<string, number | undefined>} */
 const stamps = new Map()
 /** @type {Set<string>} */
-const warned = new Set()
+const said = new Set()
+const say = (/** @type {string} */ text) => void (said.has(text) || (said.add(text), console.warn(text)))
 
 async function build() {
-  const warn = (/** @type {string} */ text) => void (warned.has(text) || (warned.add(text), console.warn(`warning: ${text}`)))
-  const watch = (/** @type {string} */ path) => void stamps.getOrInsertComputed(path, stampOf)
+  const warn = (/** @type {string} */ text) => say(`warning: ${text}`)
+  const watch = (/** @type {string} */ path) => void (stamps.has(path) || stamps.set(path, stampOf(path)))
   try {
-    return await buildServers(positionals, resolve(options.out), options, { warn, watch })
+    const built = await buildServers(positionals, resolve(options.out), options, { warn, watch })
+    for (const note of built.notes) say(`note: ${note}`)
+    return built
   } catch (error) {
     for (const line of String(/** @type {Error} */ (error)?.message ?? error).split('\n')) console.error(`error: ${line}`)
     return undefined
@@ -55,7 +58,7 @@ console.log(JSON.stringify(first))
 if (options.watch) process.stdin.on('end', () => process.exit()).resume()
 while (options.watch) {
   await setTimeout(POLL_MS)
-  if (stamps.entries().every(([path, stamp]) => stampOf(path) === stamp)) continue
+  if ([...stamps].every(([path, stamp]) => stampOf(path) === stamp)) continue
   for (const path of stamps.keys()) stamps.set(path, stampOf(path))
   const built = await build()
   const [now, before] = [built ?? first, first].map(({ packs, port, apiPort }) => JSON.stringify([packs, port, apiPort]))

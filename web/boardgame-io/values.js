@@ -77,7 +77,9 @@ export class Evaluator {
 
   /** @param {string} name */
   read(name) {
-    return this.files.getOrInsertComputed(name, () => parseFile(this.parse, name))
+    const file = this.files.get(name) ?? parseFile(this.parse, name)
+    this.files.set(name, file)
+    return file
   }
 
   /** Returns an imported file, unless it is missing or has a syntax that only its own build knows. @param {string} name @param {File} from */
@@ -320,7 +322,7 @@ export class Evaluator {
         for (const [key, id] of node.file.program.names) if (contains(node.id, id)) fields.set(key, id)
       } else if (node.type === 'ExportAllDeclaration') {
         const others = this.#module(node.source)
-        if (others instanceof Fields) for (const [key, value] of others) fields.getOrInsert(key, value)
+        if (others instanceof Fields) for (const [key, value] of others) fields.set(key, fields.get(key) ?? value)
         fields.open ??= others instanceof Fields ? others.open : node
       }
     }

@@ -58,12 +58,18 @@ test('every version hides the deck and the seed, and takes only the moves of the
   }
 })
 
-test('a player can call the events that the game enables or the front end uses, but not those of moves or tests', async () => {
-  const match = await started({
+test('a player can call the events that the game enables or the front end uses, but not those of moves, their compiled copies or tests', async () => {
+  const { packs, notes } = await buildSite(site({
+    'server.js': SERVER,
+    'lib/game.js': 'exports.next = ({ events }) => { events.endPhase() }',
+    'offline.js': 'export const next = ({ G, events }) => { events.endPhase() }',
+    'bundle.cjs': 'var game = { turn: {}, moves: { next({ events }) { events.endPhase() } } }',
     'game.js': `export default { events: { pass: true }, turn: { stages: { a: {}, b: {} } }, moves: { wait() {}, next({ events }) { events.endPhase() } } }`,
     'src/App.vue': "<script>client.events.setStage('a'); client.moves.wait(); client.undo()</script>",
     'src/App.test.js': 'client.events.endTurn()',
-  })
+  }))
+  assert.deepEqual(notes.map(it => it.replace(/as in .*\//, '')), ['players can call events.setStage, App.vue:1', 'players can call undo, App.vue:1'])
+  const match = await localMatch(packs[0])
   assert.deepEqual(match.warnings, [])
   const accepts = async (...action) => !(await match.send(0, ...action)).refused
   const calls = [['MAKE_MOVE', 'wait'], ['UNDO'], ['GAME_EVENT', 'endPhase'], ['GAME_EVENT', 'endTurn'], ['GAME_EVENT', 'setStage', ['b']], ['GAME_EVENT', 'setStage', ['a']], ['GAME_EVENT', 'pass']]
