@@ -232,6 +232,18 @@ export function closeRoom(room) {
   })
 }
 
+/** @param {{game: string, matchId: string}} match */
+export function removeMatch({ game, matchId }) {
+  confirm({
+    title: `Remove the match ${matchId}?`,
+    means: ['Its players’ names, its state and its moves are deleted.'],
+    warning: 'This cannot be undone.',
+    yes: 'Remove the match',
+    path: 'matches/remove',
+    body: () => ({ game, matchId }),
+  })
+}
+
 /**
  * @param {string} whom
  * @param {'all' | {player: string} | {room: string}} to

@@ -8,6 +8,7 @@ import { ask, forgetToken, keepToken, Refusal, takeToken, token } from './api.js
 import { forgetBattle, report, room, stop } from './battle.js'
 import { isMissing, label } from './cluster.js'
 import { history } from './history.js'
+import { matches } from './matches.js'
 import { now, troubles } from './now.js'
 import { button, nothing } from './parts.js'
 import { follow, forgetPast } from './past.js'
@@ -32,6 +33,7 @@ const VIEWS = [
   ['players/', player],
   ['players', players],
   ['queue', queue],
+  ['matches', matches],
   ['history', history],
   ['', now],
 ]
@@ -110,7 +112,7 @@ function paint() {
 
 /** @param {string} path */
 function bar(path) {
-  const { queue, rooms, players } = /** @type {import('./types.js').Overview} */ (app.overview)
+  const { queue, rooms, players, matches: stored } = /** @type {import('./types.js').Overview} */ (app.overview)
   /** @type {[string, string, number | null, RegExp][]} */
   const links = [
     ['#/', 'Overview', null, /^$/],
@@ -119,6 +121,7 @@ function bar(path) {
     ['#/players', 'Players', players.connected, /^players/],
     ['#/history', 'History', null, /^history/],
   ]
+  if (stored > 0 || path.startsWith('matches')) links.splice(3, 0, ['#/matches', 'Matches', stored ?? 0, /^matches/])
   return [
     h(
       'nav',

@@ -39,6 +39,7 @@
  * @property {{waiting: number, active: number, ended: number}} rooms
  * @property {{size: number, averageWaitMs: number}} queue
  * @property {Game[]} games a retired one only while it has battles
+ * @property {number} matches stored matches of boardgame.io games
  * @property {Service[]} services
  * @property {number[]} erasures changes when an erasure begins or ends
  *

@@ -27,6 +27,7 @@ mod erasures;
 mod error;
 mod extract;
 mod history;
+mod matches;
 mod overview;
 mod players;
 mod queue;
@@ -41,6 +42,7 @@ pub use erasures::ErasureStatus;
 pub(crate) use erasures::erasure_routes;
 pub(crate) use error::OperatorError;
 pub use history::watch_cluster;
+pub use matches::{MatchList, MatchRow};
 pub use players::{PlayerDetails, PlayerList};
 pub use queue::QueueList;
 pub use rooms::{RoomList, RoomRow};
@@ -76,6 +78,7 @@ pub(crate) fn query_routes(state: OperatorState) -> Router {
         .route("/v1/bans", get(bans::list))
         .route("/v1/battles", get(battles::list))
         .route("/v1/battles/{id}", get(battles::details))
+        .route("/v1/matches", get(matches::list))
         .with_state(state.app)
 }
 
@@ -93,6 +96,7 @@ pub(crate) fn action_routes(state: OperatorState) -> Router {
         .route("/v1/bans/put", post(bans::put))
         .route("/v1/bans/lift", post(bans::lift))
         .route("/v1/rooms/{id}/close", post(actions::close))
+        .route("/v1/matches/remove", post(matches::remove))
         .route("/v1/announce", post(actions::announce))
         .with_state(state.app)
 }
@@ -103,9 +107,9 @@ pub(crate) fn action_routes(state: OperatorState) -> Router {
 pub(crate) struct ListQuery {
     /// Room filter, `live` or `ended`. All rooms if absent.
     pub(crate) state: Option<String>,
-    /// Lists only this game's rooms or tickets.
+    /// Lists only this game's rooms, tickets or matches.
     pub(crate) game: Option<String>,
-    /// Part of a player's name, or their id or external id.
+    /// Part of a player's name, or their id or external id. For matches, a match's id.
     pub(crate) search: Option<String>,
     /// Rows to skip.
     pub(crate) offset: u64,

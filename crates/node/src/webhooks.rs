@@ -105,7 +105,7 @@ impl Sender {
             let page =
                 cluster.read(|_, it| WebhooksView::new(it).list(self.next, WEBHOOKS_REMOVED_MAX));
             for (number, entry) in &page.value {
-                self.schedule.add(entry.battle().map(|it| it.room), *number);
+                self.schedule.add(Stream::from(&entry.subject), *number);
                 self.next = number + 1;
             }
             if page.value.len() < WEBHOOKS_REMOVED_MAX {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serverv2_machine::{
-    AssetsView, AssignmentsView, BansView, Checkpoint, CorrespondenceView, Machine, PacksView,
-    Records, ReportsView, ResultsView, StoredPack, WaitReason, WebhooksView, limits,
+    AssetsView, AssignmentsView, BansView, Checkpoint, CorrespondenceView, Machine, MatchesView,
+    PacksView, Records, ReportsView, ResultsView, StoredPack, WaitReason, WebhooksView, limits,
 };
 
 use super::games::{self, GameActivity};
@@ -106,6 +106,7 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
             CorrespondenceView::new(records).running(),
             limits::CORRESPONDENCE_MAX,
         ),
+        ("matches", MatchesView::new(records).count(), limits::MATCHES_MAX),
         ("webhooks", WebhooksView::new(records).pending(), limits::WEBHOOKS_MAX),
         ("failed_webhooks", WebhooksView::new(records).failed(), limits::FAILED_WEBHOOKS_MAX),
         ("backend_battles", AssignmentsView::new(records).count(), limits::ASSIGNMENTS_MAX),

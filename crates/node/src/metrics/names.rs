@@ -98,6 +98,14 @@ pub(super) const GAME_RULES_CPU: MetricName =
 pub(super) const GAME_FAILED: MetricName =
     ("serverv2_game_failed_battles", "This game's battles whose rules have failed on this node");
 
+// The matches of boardgame.io games.
+pub(super) const MATCHES_CREATED: MetricName =
+    ("serverv2_matches_created", "boardgame.io matches created through this node");
+pub(super) const MATCHES_WATCHED: MetricName =
+    ("serverv2_matches_watched", "boardgame.io matches in which this node has a socket");
+pub(super) const MATCH_MOVES: MetricName =
+    ("serverv2_match_moves", "Moves in boardgame.io matches that this node has received");
+
 // This node.
 pub(super) const CONNECTIONS: MetricName = ("serverv2_connections", "Open client connections");
 pub(super) const CONNECTIONS_MAX: MetricName =

@@ -31,6 +31,7 @@ pub(super) struct NodeSample {
     rules: serverv2_rules::Usage,
     replica_errors: [(&'static str, u64); 5],
     reconnects: [(&'static str, u64); 2],
+    matches: [(&'static str, u64); 4],
     last_backup: Option<u64>,
     disk: Option<DiskSpace>,
     settings_differing: usize,
@@ -120,6 +121,7 @@ impl NodeSample {
             rules: serverv2_rules::usage(),
             replica_errors: service.host.errors(),
             reconnects: service.reconnects(),
+            matches: service.match_counts(),
             last_backup: backups::last(&sources.settings.data_dir),
             disk: sources.cluster.disk_space(),
             settings_differing: checked.map_or(0, |it| it.differences.len()),
@@ -155,6 +157,14 @@ impl NodeSample {
         page.counter(names::RULES_RESTARTS, self.rules.restarts)?;
         page.counters(names::REPLICA_FAULTS, "fault", self.replica_errors)?;
         page.counters(names::RECONNECTS, "outcome", self.reconnects)?;
+        let [created, accepted, refused, watched] = self.matches.map(|(_, count)| count);
+        page.counter(names::MATCHES_CREATED, created)?;
+        page.gauge(names::MATCHES_WATCHED, watched)?;
+        page.counters(
+            names::MATCH_MOVES,
+            "outcome",
+            [("accepted", accepted), ("refused", refused)],
+        )?;
         page.gauge(names::BACKUP, self.last_backup.unwrap_or(0))?;
         page.gauge(names::SETTINGS_DIFFERING, self.settings_differing)?;
         if let Some(disk) = self.disk {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::health::condition::NodeReport;
-use serverv2_machine::{ErasuresView, Game, NodeId};
+use serverv2_machine::{ErasuresView, Game, MatchesView, NodeId};
 use serverv2_raft::{DiskSpace, MemberView, MembersView};
 
 use super::warnings::{NodeWarning, node_warnings};
@@ -37,6 +37,9 @@ pub(crate) struct Overview {
     pub(crate) players: PlayerCounts,
     pub(crate) rooms: RoomCounts,
     pub(crate) queue: QueueCounts,
+    /// Number of stored matches of boardgame.io games.
+    #[serde(default)]
+    pub(crate) matches: u64,
     pub(crate) services: Vec<ServiceStatus>,
     /// Changes when an erasure begins or ends. A page must then drop what it has kept of earlier responses.
     pub(crate) erasures: [u64; 2],
@@ -187,6 +190,7 @@ pub(super) async fn build(State(app): State<Arc<App>>) -> Json<Overview> {
             size: stats.matchmaking.queue_size,
             average_wait_ms: stats.matchmaking.average_wait_time,
         },
+        matches: app.cluster.read(|_, records| MatchesView::new(records).count()).value,
         services: services(&app),
         erasures: erasures.value,
     })

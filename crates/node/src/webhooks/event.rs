@@ -19,6 +19,8 @@ const TURN: &str = "turn.started";
 const EXPIRING: &str = "turn.expiring";
 const NEWS: &str = "battle.news";
 const ENDED: &str = "battle.ended";
+const MATCH_CREATED: &str = "match.created";
+const MATCH_ENDED: &str = "match.ended";
 const RESTORED: &str = "cluster.restored";
 const TEST: &str = "test";
 
@@ -98,6 +100,16 @@ struct RestoreData {
     grace_until: String,
 }
 
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct MatchData {
+    game: String,
+    match_id: String,
+    num_players: u8,
+    /// The game's `ctx.gameover`. Null before the end, and above 4 KiB.
+    gameover: serde_json::Value,
+}
+
 /// An event as it is sent.
 pub(crate) struct Event {
     /// The `webhook-id`, which is the same for all attempts.
@@ -122,6 +134,17 @@ impl Event {
             Subject::Restore { grace_until, .. } => {
                 let data = json!(RestoreData { grace_until: iso_timestamp(*grace_until) });
                 return Self::new(format!("msg_cluster_{numbered}"), RESTORED, wall, &data);
+            }
+            Subject::Match(it) => {
+                let gameover = it.gameover.as_deref().and_then(|it| serde_json::from_str(it).ok());
+                let data = json!(MatchData {
+                    game: it.game.to_string(),
+                    match_id: it.id.to_string(),
+                    num_players: it.seats,
+                    gameover: gameover.unwrap_or(Json::Null),
+                });
+                let kind = if it.is_end { MATCH_ENDED } else { MATCH_CREATED };
+                return Self::new(format!("msg_match_{numbered}"), kind, wall, &data);
             }
         };
         // A restore may have replaced the result since the event was written.
@@ -214,6 +237,8 @@ pub(crate) fn described() -> Json {
             json!(NewsData::schema()),
         ),
         (ENDED, "A battle has ended or was aborted.", json!(EndData::schema())),
+        (MATCH_CREATED, "A boardgame.io match was created.", json!(MatchData::schema())),
+        (MATCH_ENDED, "A boardgame.io match has ended.", json!(MatchData::schema())),
         (RESTORED, "The cluster was restored or recovered.", json!(RestoreData::schema())),
         (TEST, "An operator tries the receiver.", json!({"type": "object"})),
     ];

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::time::Duration;
 
-use serverv2_machine::RoomId;
+use serverv2_machine::{MatchKey, RoomId, Subject};
 use tokio::time::Instant;
 
 /// Maximum number of concurrent first attempts, and of retries.
@@ -18,8 +18,23 @@ const OVERLOAD_PAUSE: Duration = Duration::from_secs(1);
 /// The delay after a battle's first failed attempt, which doubles up to the maximum.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(300));
 
-/// Events that are sent in order: those of one battle, or with `None` those of the cluster.
-pub(super) type Stream = Option<RoomId>;
+/// Events that are sent in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Stream {
+    Cluster,
+    Battle(RoomId),
+    Match(MatchKey),
+}
+
+impl From<&Subject> for Stream {
+    fn from(subject: &Subject) -> Self {
+        match subject {
+            Subject::Restore { .. } => Self::Cluster,
+            Subject::Battle(it) => Self::Battle(it.room),
+            Subject::Match(it) => Self::Match(MatchKey::new(&it.game, &it.id)),
+        }
+    }
+}
 
 /// The events of one stream, and the number of its attempts that have failed in a row.
 #[derive(Default)]
@@ -118,7 +133,7 @@ mod tests {
     use super::*;
 
     fn battle(number: u64) -> Stream {
-        format!("{number:021}").parse().ok()
+        Stream::Battle(format!("{number:021}").parse().unwrap())
     }
 
     fn with_battles(count: u64) -> Schedule {
