@@ -1,141 +1,138 @@
-// Compares three nodes with one process of boardgame.io's own server, which stores its matches in files. They play
-// `examples/boardgame-io` at the same time, each with its own client. Starting and ending the matches is included.
+// Compares this server with boardgame.io's own, one after the other, with the same stock clients and games. CPU time
+// includes the rules processes and PostgreSQL, which syncs as this server does. `brief` only shows that it runs.
 //
-//   SERVERV2_BIN=… node tests/bench/boardgame-io.mjs [quickjs]
+//   SERVERV2_BIN=… node tests/bench/boardgame-io.mjs [brief]
 
-import { cpSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { Client, closeClients } from '../js/npm-client.mjs'
-import { freePorts, launch, temporary } from '../js/programs.mjs'
-import { built, link, pathOf } from '../js/rules/boardgame-io/projects.mjs'
-import { PATIENT, startCluster } from '../js/server.mjs'
-import { until } from '../js/wait.mjs'
-import { cpu, inNodejs, PAIRS } from './moves.mjs'
+import { Site, synced } from '../js/boardgame/site.mjs'
+import { temporary } from '../js/programs.mjs'
+import { installOthers } from '../js/rules/boardgame-io/projects.mjs'
+import { startCluster, startServer } from '../js/server.mjs'
+import { startPostgres } from '../js/services.mjs'
+import { within } from '../js/wait.mjs'
+import { cpu, PAIRS } from './moves.mjs'
 
-/**
- * @typedef {object} Match
- * @property {() => { G: { columns: string[][] }, ctx: { currentPlayer: string, gameover?: unknown } }} state
- * @property {(seat: number, column: number) => Promise<unknown>} drop Resolves when both players have the move.
- * @property {() => void} [close]
- */
+/** @typedef {{ urls: string[], processes: { pid: number }[], stop: () => Promise<unknown> }} Server */
 
-const [RATE, WARM_UP_MS, MEASURE_MS] = [80, 60_000, 40_000]
+const IS_BRIEF = process.argv.includes('brief')
+const [RATE, WARM_UP_MS, MEASURE_MS] = IS_BRIEF ? [20, 300, 1_500] : [150, 20_000, 30_000]
+/** The early cost is that of the first 40 moves of many matches, and the late one of as many moves around `LATE`. */
+const [LATE, LONG_MATCHES, ROUNDS, EARLY_MOVES] = IS_BRIEF ? [60, 2, 1, 40] : [2_000, 8, 6, 40]
+const TABLES = IS_BRIEF ? 3 : PAIRS
 const ROWS = 6
-const PEER = `const { FlatFile, Server } = require('boardgame.io/server')
-const [port, dir] = process.argv.slice(1)
-const server = Server({ games: [require('./game.cjs').FourInARow], db: new FlatFile({ dir }), origins: true })
-const listen = server.app.listen.bind(server.app)
-server.app.listen = (port, done) => listen(port, '127.0.0.1', done)
-server.run(Number(port), () => console.log('READY'))`
 
-const require = createRequire(pathOf('tests/js/package.json'))
-const { Client: PeerClient, LobbyClient } = require('boardgame.io/client')
-const { SocketIO } = require('boardgame.io/multiplayer')
+const site = await Site.create(50, { FourInARow: './four.js', Count: './games.js' })
+const settings = await site.settings()
 
-const dir = temporary()
-cpSync(pathOf('examples/boardgame-io'), dir, { recursive: true })
-await built(link(dir))
-require('esbuild').buildSync({ entryPoints: [join(dir, 'src/Game.js')], format: 'cjs', outfile: join(dir, 'game.cjs') })
-const game = require(join(dir, 'game.cjs')).FourInARow
-
-/** Players queue in pairs, so that each meets their partner. */
-let queue = Promise.resolve()
-
-/** @param {import('../js/server.mjs').Node[]} nodes @param {number} at @returns {Promise<() => Promise<Match>>} */
-async function ourTable(nodes, at) {
-  const players = await Promise.all([at, at + 1 + Math.floor(at / nodes.length)].map(it => Client.create(nodes[it % nodes.length].url)))
-  const allHave = (/** @type {number} */ id) => until('the state', () => players.every(({ status }) => status.view?._stateID === id))
-  return async () => {
-    queue = queue.then(async () => {
-      for (const player of players) await player.join()
-      await allHave(0)
-    })
-    await queue
-    players.sort((a, b) => a.status.seat - b.status.seat)
-    return {
-      state: () => players[0].status.view,
-      async drop(seat, column) {
-        const stateID = players[seat].status.view._stateID
-        await until('the turn', () => players[seat].status.choices.length > 0)
-        await players[seat].choose({ action: 'moves.drop', args: `[${column}]`, stateID })
-        await allHave(stateID + 1)
-        if (this.state().ctx.gameover) await until('the result', () => players.every(({ status }) => status.result))
-      },
-    }
-  }
+/** @param {string[]} store @param {import('../js/programs.mjs').Program[]} others @returns {Promise<Server>} */
+async function original(store, others = []) {
+  const server = await site.startOriginal(...store)
+  return { urls: [server.url], processes: [server, ...others], stop: () => Promise.all([server, ...others].map(it => it.stop())) }
 }
 
-/** @param {string} server @returns {() => Promise<Match>} */
-const peerTable = server => async () => {
-  const lobby = new LobbyClient({ server })
-  const { matchID } = await lobby.createMatch(game.name, { numPlayers: 2 })
+/** @type {Record<string, () => Promise<Server>>} */
+const SERVERS = {
+  'one node': () => startServer(settings).then(({ url, node, stop }) => ({ urls: [url], processes: [node], stop })),
+  'three nodes': () => startCluster(settings).then(({ nodes, stop }) => ({ urls: nodes.map(it => it.url), processes: nodes, stop })),
+  FlatFile: () => original([temporary()]),
+  async 'bgio-postgres'() {
+    const { server, env } = await startPostgres({ isEmpty: true, syncs: true })
+    return await original([env.DATABASE_URL, (await installOthers())('bgio-postgres')], [server])
+  },
+  'in memory': () => original([]),
+}
+
+/** Creates a match through the lobby. Its players are on different nodes, if there are several. @param {Server} server @param {string} name @param {number} at */
+async function startMatch({ urls }, name, at) {
   const players = []
-  for (const playerID of ['0', '1']) {
-    const { playerCredentials: credentials } = await lobby.joinMatch(game.name, matchID, { playerID, playerName: playerID })
-    const multiplayer = SocketIO({ server, socketOpts: { transports: ['websocket'], forceNew: true } })
-    players.push(PeerClient({ game, multiplayer, matchID, playerID, credentials, debug: false }))
-    players.at(-1).start()
+  for (const seat of await site.seats(urls[at % urls.length], name)) {
+    players.push(await synced(site.client(urls[at++ % urls.length], name, seat, { transports: ['websocket'] })))
   }
-  const allHave = (/** @type {number} */ id) => until('the state', () => players.every(player => player.getState()?._stateID === id))
-  await allHave(0)
+  const confirmed = players.map(player => player.getState()._stateID)
+  let heard = () => {}
+  for (const [seat, player] of players.entries()) player.transport.socket.on('update', (_, state) => ((confirmed[seat] = state._stateID), heard()))
   return {
     state: () => players[0].getState(),
-    drop(seat, column) {
-      const { _stateID } = players[seat].getState()
-      players[seat].moves.drop(column)
-      return allHave(_stateID + 1)
+    /** Resolves when the server has sent the move to both. @param {string} move @param {number} value */
+    play(move, value) {
+      const { ctx, _stateID } = players[0].getState()
+      players[ctx.currentPlayer].moves[move](value)
+      return within('answer to a move', new Promise(resolve => (heard = () => confirmed.every(id => id > _stateID) && resolve())))
     },
-    close: () => players.forEach(player => player.stop()),
+    close: () => site.stop(players),
   }
 }
 
-/** Returns the processes' CPU time together. @param {{ pid: number }[]} processes */
-const totals = processes => cpu(processes).reduce((sum, it) => Object.fromEntries(Object.keys(it).map(part => [part, sum[part] + it[part]])))
+/** @param {Server} server */
+const cpuMs = server => cpu(server.processes).reduce((sum, { all }) => sum + all, 0)
 
-/** Returns the CPU time per move, by part. @param {{ pid: number }[]} processes @param {(() => Promise<Match>)[]} tables */
-async function measure(processes, tables) {
+/** Plays whole matches, with their starts, and returns the CPU time per move. @param {Server} server @param {number} rate */
+async function atRate(server, rate) {
   let [moves, isStopped] = [0, false]
-  const intervalMs = (1_000 * tables.length) / RATE
-  const playing = Promise.all(tables.map(async (start, at) => {
-    let [due, draw] = [performance.now() + (intervalMs * at) / tables.length, at]
+  const intervalMs = (1_000 * TABLES) / rate
+  const playing = Promise.all(Array.from({ length: TABLES }, async (_, at) => {
+    let [due, draw] = [performance.now() + (intervalMs * at) / TABLES, at]
     while (!isStopped) {
-      const match = await start()
+      const match = await startMatch(server, 'four-in-a-row', at)
       while (!isStopped && !match.state().ctx.gameover) {
-        await sleep(Math.max(0, due - performance.now()))
-        const { G, ctx } = match.state()
-        const open = [...G.columns.keys()].filter(column => G.columns[column].length < ROWS)
+        if (due > performance.now()) await sleep(due - performance.now())
+        const { columns } = match.state().G
+        const open = [...columns.keys()].filter(column => columns[column].length < ROWS)
         ;[due, draw] = [due + intervalMs, (75 * draw + 74) % 65_537]
-        await match.drop(Number(ctx.currentPlayer), open[draw % open.length])
+        await match.play('drop', open[draw % open.length])
         moves += 1
       }
-      match.close?.()
+      match.close()
     }
   }))
   await Promise.race([playing, sleep(WARM_UP_MS)])
-  const [before, movesBefore] = [totals(processes), moves]
+  const [before, movesBefore] = [cpuMs(server), moves]
   await Promise.race([playing, sleep(MEASURE_MS)])
-  const [after, count] = [totals(processes), moves - movesBefore]
+  const [ms, count] = [cpuMs(server) - before, moves - movesBefore]
   isStopped = true
   await playing
-  if (count < (0.9 * RATE * MEASURE_MS) / 1_000) console.error(`only ${count} moves: the host is saturated`)
-  return Object.fromEntries(Object.keys(after).map(part => [part, (after[part] - before[part]) / count]))
+  if (rate < Infinity && count < (0.9 * rate * MEASURE_MS) / 1_000) console.error(`only ${count} moves: the host is saturated`)
+  return ms / count
 }
 
-const [port] = await freePorts(1)
-const peer = launch([process.execPath, '--eval', PEER, String(port), temporary()], { cwd: dir, env: { NODE_ENV: 'production' } })
-const env = { ...PATIENT, PACKS_DIR: dir }
-const { nodes, stop } = await startCluster(process.argv.includes('quickjs') ? env : inNodejs(env))
-try {
-  if ((await peer.line('READY')) === undefined) throw new Error(`boardgame.io's server did not start:\n${peer.tail}`)
-  const ourTables = await Promise.all(Array.from({ length: PAIRS }, (_, at) => ourTable(nodes, at)))
-  const [ours, theirs] = await Promise.all([measure(nodes, ourTables), measure([peer], Array(PAIRS).fill(peerTable(`http://127.0.0.1:${port}`)))])
-  const parts = { rules: ours.rules, 'battle workers': ours.workers, 'Raft and its log': ours.log, sockets: ours.all - ours.rules - ours.workers - ours.log }
-  console.log(`a move takes ${(ours.all / theirs.all).toFixed(2)} times the CPU time of boardgame.io's server (${ours.all.toFixed(2)} ms against ${theirs.all.toFixed(2)} ms)`)
-  console.log(Object.entries(parts).map(([name, ms]) => `${name} ${ms.toFixed(2)} ms`).join(', '))
-} finally {
-  closeClients()
-  await Promise.all([stop(), peer.stop()])
+/** Returns the CPU time of late moves, divided by that of early ones. @param {Server} server */
+async function growth(server) {
+  const start = () => Promise.all(Array.from({ length: LONG_MATCHES }, (_, at) => startMatch(server, 'count', at)))
+  async function cost(matches, moves) {
+    const before = cpuMs(server)
+    await Promise.all(matches.map(async match => {
+      for (let move = 0; move < moves; move++) await match.play('add', 1)
+    }))
+    return cpuMs(server) - before
+  }
+  // The long matches come first, so that the early moves find the server as warm.
+  const [long, measured] = [await start(), ROUNDS * EARLY_MOVES]
+  await cost(long, LATE - measured / 2)
+  const late = await cost(long, measured)
+  let early = 0
+  for (let round = 0; round < ROUNDS; round++) early += await cost(await start(), EARLY_MOVES)
+  return late / early
 }
+
+const results = {}
+for (const [name, start] of Object.entries(SERVERS)) {
+  const server = await start()
+  try {
+    results[name] = { paced: await atRate(server, RATE), saturated: 1_000 / (await atRate(server, Infinity)), growth: await growth(server) }
+  } finally {
+    site.stop()
+    await server.stop()
+  }
+}
+
+const better = Math.max(results.FlatFile.saturated, results['bgio-postgres'].saturated)
+const ROWS_OF_TABLE = {
+  [`CPU per move at ${RATE} moves per second, ms`]: it => it.paced.toFixed(2),
+  'the same, against `FlatFile`': it => (it.paced / results.FlatFile.paced).toFixed(2),
+  'moves per CPU second when saturated': it => it.saturated.toFixed(0),
+  'the same, against the better of `FlatFile` and `bgio-postgres`': it => (it.saturated / better).toFixed(2),
+  [`CPU per move at move ${LATE.toLocaleString('en')} of a match, against move ${EARLY_MOVES / 2}`]: it => it.growth.toFixed(2),
+}
+console.log(`| | ${Object.keys(results).join(' | ')} |\n|---|${'---|'.repeat(Object.keys(results).length)}`)
+for (const [name, cell] of Object.entries(ROWS_OF_TABLE)) console.log(`| ${name} | ${Object.values(results).map(cell).join(' | ')} |`)

@@ -26,6 +26,7 @@ const AREAS = [
   [/^web\/(play|game|look)\//, /^js\/(rules\/)?play\.|^js\/rules\/(chess-page|deployed-page|slips-page|links|looks|table)\.|^journey-browsers/],
   [/^web\/rules\/|^rules\/src\/workbench/, /^js\/rules\/(page|workbench)\./],
   [/^web\/boardgame-io\//, /^js\/rules\/boardgame-io/],
+  [/^(web\/boardgame-io|crates\/boardgame|tests\/js\/boardgame|(crates|machine).*\/matches)/, /^js\/boardgame\//],
   [/^(web\/client\/delta|crates\/battle\/src\/(delta|scripted)|rules\/src\/lazy_json)/, /^js\/rules\/(boardgame-io-differential|values-cluster)\./],
   [/^examples\/chess\//, /^js\/rules\/chess-page\./],
   [/^docs\/protocol\/.*\.json/, /^js\/documents\./],

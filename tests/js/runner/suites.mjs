@@ -126,7 +126,7 @@ function rustBinaries() {
 
 /** @returns {Suite[]} */
 function nodeFiles() {
-  const dirs = ['tests/js', 'tests/js/rules', 'tests/js/runner', 'examples/harbour/src']
+  const dirs = ['tests/js', 'tests/js/boardgame', 'tests/js/rules', 'tests/js/runner', 'examples/harbour/src']
   const paths = dirs.flatMap(dir => readdirSync(`${ROOT}${dir}`).map(file => `${dir}/${file}`))
   return paths
     .filter(path => path.endsWith('.test.mjs'))

@@ -1,0 +1,30 @@
+// Games for every version of boardgame.io. `Market` has secrets, stages, events, undo, redacted moves and dice.
+
+import market, { any } from './market.js'
+
+const say = any(({ G, ctx }, text) => void G.said.push([ctx.turn, text]))
+
+export const Market = {
+  ...market,
+  minPlayers: 2,
+  maxPlayers: 4,
+  validateSetupData: data => (data?.isBad ? 'Die Würfel fehlen' : undefined),
+  setup: (first, setupData) => ({ ...market.setup(first), said: [], setupData }),
+  moves: {
+    ...market.moves,
+    say,
+    interject: { move: say, client: false, ignoreStaleStateID: true },
+    fail: { move: () => JSON.parse('no JSON'), client: false },
+  },
+}
+
+/** It has no name, no secrets and no end. A client drops the `patch` of a move that it has shown in advance. */
+export const Talk = { seed: 'fixed', deltaState: true, setup: () => ({ said: [] }), turn: { moveLimit: 1 }, moves: { say: { move: say, client: false } } }
+
+/** Its state keeps its size. */
+export const Count = { name: 'count', setup: () => ({ sum: 0 }), turn: { moveLimit: 1 }, moves: { add: any(({ G }, amount) => void (G.sum += amount)) } }
+
+const sing = { move: any(({ G }, text) => void G.sung.push(text)), client: false, ignoreStaleStateID: true }
+
+/** All players move at once. */
+export const Chorus = { name: 'chorus', setup: () => ({ sung: [] }), turn: { activePlayers: { all: 'any' } }, moves: { sing, whisper: { ...sing, move() {}, redact: true } } }
