@@ -1,5 +1,6 @@
 //! The events of a game's namespace. None is acknowledged, and a socket's next event waits for the one before.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,11 +11,15 @@ use serverv2_service::matches::{
     NewMatch,
 };
 use serverv2_service::sockets::DisconnectReason;
+use sha2::{Digest as _, Sha256};
 
 use crate::game::{CREDENTIALS, Game, PRESENCE, SEATS_DEFAULT};
 use crate::json::Js;
 use crate::registry::Boardgames;
 use crate::wire::{object, players};
+
+/// The number of refused actions that a socket remembers.
+const REFUSED_MAX: usize = 16;
 
 /// The arguments of an event, after its name.
 type Arguments<'a> = [Js<'a>; 4];
@@ -25,11 +30,13 @@ struct Client {
     visitor: Arc<Visitor>,
     /// The match of its last `sync`.
     watched: Option<(Arc<Socket>, MatchWatch)>,
+    /// The hashes of its latest refused actions.
+    refused: VecDeque<[u8; 32]>,
 }
 
 /// The task of one socket.
 pub(crate) async fn run(all: Arc<Boardgames>, visitor: Arc<Visitor>, mut events: Events) {
-    let mut client = Client { all, visitor, watched: None };
+    let mut client = Client { all, visitor, watched: None, refused: VecDeque::new() };
     while let Some(event) = events.next().await {
         // The client repeats nothing by itself, but it reconnects and then syncs.
         if let Err(MatchError::Unavailable) = Box::pin(client.handle(event.text())).await {
@@ -50,7 +57,7 @@ impl Client {
         drop(values);
         match name.as_deref() {
             Some("sync") => self.sync(game, arguments).await,
-            Some("update") => self.update(game, arguments).await,
+            Some("update") => self.update(game, arguments, text).await,
             Some("chat") if game.version >= CREDENTIALS => self.chat(game, arguments).await,
             _ => Ok(()),
         }
@@ -90,7 +97,12 @@ impl Client {
         Ok(())
     }
 
-    async fn update(&self, game: &Game, arguments: Arguments<'_>) -> Result<(), MatchError> {
+    async fn update(
+        &mut self,
+        game: &Game,
+        arguments: Arguments<'_>,
+        text: &str,
+    ) -> Result<(), MatchError> {
         let [action, state_id, id, player] = arguments;
         let (action, id) = (action.fields(), id.display());
         // Version 0.44 also sends an action that only concerns the client.
@@ -110,6 +122,13 @@ impl Client {
             (Err(MatchError::Unavailable), _) => Err(MatchError::Unavailable),
             // The client's board shows the move already.
             (Err(_), Some((socket, watch))) if Js(Some(&socket.id)).display() == id => {
+                // A board that moves whenever its props change would answer each `sync` with the same move.
+                let hash: [u8; 32] = Sha256::digest(text).into();
+                if self.refused.contains(&hash) {
+                    return Ok(());
+                }
+                self.refused.truncate(REFUSED_MAX - 1);
+                self.refused.push_front(hash);
                 watch.sync().await
             }
             _ => Ok(()),

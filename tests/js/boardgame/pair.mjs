@@ -7,7 +7,7 @@ import { DIFFERENCES } from './differences.mjs'
 import { request } from './site.mjs'
 
 /** @typedef {import('./site.mjs').Client} Client */
-/** @typedef {{ name: string, seat: import('./site.mjs').Seat, clients: Client[] }} Tab The original's client, and ours. */
+/** @typedef {{ name: string, seat: import('./site.mjs').Seat, clients: Client[], refused: Set<string> }} Tab The original's client, and ours. */
 
 const DRAWN = /"(?:matchID|gameID|nextMatchID|nextRoomID|playerCredentials)":"([\w-]{7,})"/g
 /** How long our clients may take to show what the original's show. */
@@ -96,7 +96,7 @@ export class Pair {
 
   /** Starts a client on each server. @param {string} name @param {Tab['seat']} seat @returns {Promise<Tab>} */
   async open(name, seat, socketOpts = {}) {
-    const tab = { name, seat, clients: this.sides.map(side => this.site.tapped(side.url, name, side.real(seat), socketOpts)) }
+    const tab = { name, seat, refused: new Set(), clients: this.sides.map(side => this.site.tapped(side.url, name, side.real(seat), socketOpts)) }
     this.tabs.push(tab)
     await until('both connections', () => tab.clients.every(client => client.transport.isConnected))
     await this.settle(`opening ${JSON.stringify(seat)}`)
@@ -122,8 +122,13 @@ export class Pair {
     tab.clients.forEach(send)
     const isTaken = before !== (await position())
     if (!isTaken) {
-      const { matchID, playerID, credentials, numPlayers } = this.sides[0].real(tab.seat)
-      theirs.transport.socket.emit('sync', matchID, playerID, ...(this.site.minor < 43 ? [] : [credentials]), numPlayers)
+      // Ours answers only the first refusal of an action.
+      const refusal = `${step} ${before}`
+      for (const [at, client] of (tab.refused.has(refusal) ? [theirs, ours] : [theirs]).entries()) {
+        const { matchID, playerID, credentials, numPlayers } = this.sides[at].real(tab.seat)
+        client.transport.socket.emit('sync', matchID, playerID, ...(this.site.minor < 43 ? [] : [credentials]), numPlayers)
+      }
+      tab.refused.add(refusal)
       await until(`a sync after ${step}`, () => ours.heard.sync.length > syncs, SETTLE_MS)
     }
     await this.settle(`${step} by ${tab.seat.playerID}`)
