@@ -4,7 +4,7 @@
 /** @import { Calls } from './calls.js' */
 /** @import { GameSource, ServerFile } from './server-file.js' */
 
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
+import { accessSync, constants, existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import { basename, dirname, join, parse, relative, resolve, sep } from 'node:path'
 import { parseEnv } from 'node:util'
 
@@ -39,6 +39,16 @@ const packageOf = dir => (existsSync(join(dir, 'package.json')) ? dir : dirname(
 /** @param {string} dir */
 const manifestOf = dir => (existsSync(join(dir, 'package.json')) ? JSON.parse(readText(join(dir, 'package.json'))) : {})
 
+/** A project may hold what its author cannot read, such as the volume of a database's container. @param {string} path */
+function isReadable(path) {
+  try {
+    accessSync(path, constants.R_OK)
+    return true
+  } catch {
+    return false
+  }
+}
+
 /** Lists the sources below some directories. @param {string[]} roots @param {string | undefined} site @param {Observer} observer */
 function sourcesIn(roots, site, { warn, watch }) {
   const [dirs, files] = [new Set(roots), /** @type {string[]} */ ([])]
@@ -46,8 +56,8 @@ function sourcesIn(roots, site, { warn, watch }) {
     watch(dir)
     for (const entry of readdirSync(dir, { withFileTypes: true })) {
       const path = join(dir, entry.name)
-      if (entry.isDirectory() && !NOT_SOURCES.test(entry.name) && path !== site) dirs.add(path)
-      else if (entry.isFile() && SOURCE.test(entry.name) && statSync(path).size <= SOURCE_BYTES_MAX) files.push(path)
+      if (entry.isDirectory() && !NOT_SOURCES.test(entry.name) && path !== site && isReadable(path)) dirs.add(path)
+      else if (entry.isFile() && SOURCE.test(entry.name) && isReadable(path) && statSync(path).size <= SOURCE_BYTES_MAX) files.push(path)
     }
     if (files.length + dirs.size <= SOURCES_MAX) continue
     warn(`${roots[0]} has too many files to search for the events that players call: pass --sources DIR`)
@@ -215,6 +225,8 @@ function check({ game, engine, warned, name, place, version, minor }, options, w
     const problem = `${name} has a playerView, but a client of boardgame.io ${version} asks for a seat's view without credentials`
     throw new Error(`${place}: ${problem}, so anybody can see any hand. Upgrade to 0.43, or pass --open-hands`)
   }
+  if (minor === 39 && Number.parseInt(version.split('.')[2], 10) < 13)
+    warn(`a client of boardgame.io ${version} freezes after a lost connection, as when a node stops: install 0.39.16 and rebuild the site`)
   try {
     engine.start(game.minPlayers ?? 2, undefined)
   } catch {

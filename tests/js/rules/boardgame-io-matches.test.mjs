@@ -1,10 +1,12 @@
 // The rules of a match for boardgame.io's own clients, without a node.
 
 import assert from 'node:assert/strict'
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 
+import { temporary } from '../programs.mjs'
 import { installOthers, pathOf } from './boardgame-io/projects.mjs'
 import { buildSite, localMatch, SERVER, site } from './boardgame-io/servers.mjs'
 
@@ -58,6 +60,20 @@ test('every version hides the deck and the seed, and takes only the moves of the
   }
 })
 
+test('the build warns of a version whose clients do not sync when they reconnect', async () => {
+  const [real, parent] = [(await installOthers())('boardgame.io-0.39'), temporary()]
+  const library = join(parent, 'other/node_modules/library')
+  for (const part of ['core', 'internal', 'dist/cjs', 'dist/esm']) cpSync(join(real, part), join(library, part), { recursive: true })
+  symlinkSync(join(real, 'node_modules'), join(library, 'node_modules'))
+  symlinkSync(dirname(real), join(parent, 'node_modules'))
+  const warningsOf = async version => {
+    writeFileSync(join(library, 'package.json'), JSON.stringify({ name: 'boardgame.io', version }))
+    return String((await buildSite(site({ 'server.js': SERVER }, library))).warnings)
+  }
+  assert.match(await warningsOf('0.39.12'), /0\.39\.12 freezes.*install 0\.39\.16/)
+  assert.equal(await warningsOf('0.39.13'), '')
+})
+
 test('a player can call the events that the game enables or the front end uses, but not those of moves, their compiled copies or tests', async () => {
   const { packs, notes } = await buildSite(site({
     'server.js': SERVER,
@@ -77,6 +93,15 @@ test('a player can call the events that the game enables or the front end uses, 
   for (const call of calls) accepted.push(await accepts(...call))
   assert.deepEqual(accepted, [true, true, false, false, false, true, true])
   assert.match(JSON.stringify(match.printed), /events: \{ endTurn: true \}/)
+})
+
+test('the search for events skips what it cannot read', { skip: process.platform !== 'linux' }, async () => {
+  const dir = site({ 'server.js': SERVER, 'src/App.js': 'client.events.endTurn()' })
+  // Permissions do not stop root, but nobody can open a name that is not UTF-8 by its text.
+  const named = end => Buffer.concat([Buffer.from(`${dir}/`), Buffer.from([0xff]), Buffer.from(end)])
+  mkdirSync(named(''))
+  writeFileSync(named('.js'), '')
+  assert.match(String((await buildSite(dir)).notes), /^players can call events.endTurn/)
 })
 
 test('a spectator gets no state that shows more than a player sees, and cannot stop a move', async () => {
