@@ -126,6 +126,8 @@ test('games are switched all or none, and not by a dry run', async t => {
   const { url, cli, games } = await start(t)
   const [dice, tiles] = [game('dice', 1), game('tiles', 1)]
   await assertFails(1, /tiles.*`turns` must be/s, ['deploy', dice, game('tiles', 2, "turns: 'hiden'"), '--url', url])
+  const withoutLfs = withAssets({ 'art/card.png': `version https://git-lfs.github.com/spec/v1\noid sha256:${'0'.repeat(64)}\nsize 9\n` })
+  await assertFails(1, /card\.png.*git lfs pull/, ['deploy', dice, withoutLfs, '--url', url])
   await assertFails(2, /are both the game dice/, ['deploy', dice, game('dice', 2), '--url', url])
   await assertFails(2, /has no pack\.json/, ['deploy', dice, temporary(), '--url', url])
   const dry = await cli('deploy', dice, tiles, '--dry-run')
@@ -134,6 +136,14 @@ test('games are switched all or none, and not by a dry run', async t => {
   assert.ok(dry.uploadedBytes > 0)
   assert.equal(await games(), 'dice* starter- tiles')
   assert.match((await command(['deploy', dice, tiles, '--url', url])).text, /^dice: unchanged, .*\ntiles: unchanged, .*\nnothing to change\n$/)
+})
+
+test('a game keeps its name if another had its rules first', async t => {
+  const { url, cli } = await start(t)
+  const beta = game('dice-beta', 1)
+  await cli('deploy', beta)
+  await cli('deploy', writePack('dice', readFileSync(join(beta, 'rules.js'), 'utf8')))
+  for (const id of ['dice-beta', 'dice']) assert.equal((await (await fetch(`${url}/play/api/game?game=${id}`)).json()).name, id)
 })
 
 test('a rollback can be repeated', async t => {
@@ -150,6 +160,15 @@ test('a rollback can be repeated', async t => {
   for (const isChanged of [true, false]) {
     assert.deepEqual([(await cli('games', 'rollback', 'dice', '--from', from)).isChanged, await active()], [isChanged, to])
   }
+})
+
+test('a rollback of several games needs --all, because one may not have changed', async t => {
+  const { url, cli } = await start(t)
+  await cli('deploy', game('dice', 1), game('tiles', 1))
+  const dirs = [game('dice', 2), game('tiles', 2)]
+  const { games } = await cli('deploy', ...dirs)
+  await assertFails(2, /pass --all/, ['deploy', ...dirs, '--rollback', '--url', url])
+  assert.deepEqual((await cli('deploy', ...dirs, '--rollback', '--all')).games, games.map(it => ({ ...it, from: it.to, to: it.from })))
 })
 
 test('the route exists only with the secret, bounds its requests, and locks out an address that guesses', async t => {

@@ -9,10 +9,10 @@ const ARCADIA: (&str, &str) = ("阿卡迪亚永恒", "noreply@yuuinih.com");
 
 /// The game for which an email is sent.
 pub(crate) struct Game {
-    /// The id of its pack.
-    pub(super) id: String,
+    /// What players call it.
+    pub(crate) id: String,
     /// Whether Arcadia Eternity's clients can play it.
-    pub(super) has_legacy_clients: bool,
+    pub(crate) has_legacy_clients: bool,
 }
 
 impl Game {

@@ -20,7 +20,7 @@ use super::{Lifecycle, ScriptedBattle};
 use crate::engine::message::{AnyEvent, Message, Recipients};
 use crate::engine::{CallContext, Sink};
 use crate::places::Place;
-use crate::rules_log::RulesLog;
+use crate::rules_log::{RulesLog, loggable_warning};
 
 /// CPU limit of one call on the battle's coordinator, for each two seats. Other nodes allow a multiple of it.
 const CALL_MAX: Duration = Duration::from_secs(1);
@@ -136,13 +136,16 @@ impl ScriptedBattle {
     }
 
     pub(super) fn log(&self) -> RulesLog<'_> {
-        RulesLog { bundle: self.pool.bundle(), battle: Some(self.battle_id) }
+        let bundle = self.pool.bundle();
+        let game = self.game.as_ref().map_or(bundle.id.as_str(), |it| it.as_str());
+        RulesLog { bundle, game, room: self.room }
     }
 
     pub(super) fn log_warnings(&self, warnings: Vec<String>) {
-        let game = &self.pool.bundle().id;
+        let game = self.log().game;
         for warning in warnings {
-            log_limited!(warn, game; %game, battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
+            let warning = loggable_warning(&warning);
+            log_limited!(warn, game; %game, room.id = self.room.map(tracing::field::display), warning, "the rules probably contain a mistake");
         }
     }
 
