@@ -145,7 +145,7 @@ impl DevSite {
     pub(super) fn start(flags: &ArgMatches, nodes: u16) -> Result<Option<Self>, String> {
         let files: Vec<_> = flags.get_many::<PathBuf>(FILE).into_iter().flatten().collect();
         let Some(args) = given(flags, &files)? else { return Ok(None) };
-        let first = files.first().map_or(Path::new("."), |it| it.as_path());
+        let first = files.first().map_or_else(|| Path::new("."), |it| it.as_path());
         let first = first.canonicalize().map_err(|it| format!("{}: {it}", first.display()))?;
         // A single node's data does not fit a cluster.
         let dir = tools::cache()?.join(format!("dev-{}-{nodes}", tools::name_of(&first)));

@@ -186,7 +186,7 @@ impl ScriptedEngine {
         let (seed, now) = (input_seed(&BattleSeed::new(seed), 0), wall_ms());
         let context =
             RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
-        let log = RulesLog { bundle: self.bundle(), battle: None };
+        let log = RulesLog::of(self.bundle());
         let handle = self.pool.battle_handle().muted(rules_log::is_muted());
         match handle.serve::<Answer>(call, matches!(call, Call::Start { .. }), &context) {
             Ok((mut answer, output)) => {
