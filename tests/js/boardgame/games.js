@@ -28,3 +28,20 @@ const sing = { move: any(({ G }, text) => void G.sung.push(text)), client: false
 
 /** All players move at once. */
 export const Chorus = { name: 'chorus', setup: () => ({ sung: [] }), turn: { activePlayers: { all: 'any' } }, moves: { sing, whisper: { ...sing, move() {}, redact: true } } }
+
+let refusals = 0
+const always = move => ({ move, client: false, ignoreStaleStateID: true })
+
+/** Spectators get no state until `unveil`. `count` tells how often `refuse` has run in the process. */
+export const Probe = {
+  name: 'probe',
+  setup: () => ({ isOpen: false }),
+  playerView: ({ G, playerID }) => (playerID === null && !G.isOpen ? JSON.parse('no JSON') : G),
+  moves: {
+    unveil: always(({ G }) => void (G.isOpen = true)),
+    note: always(() => {}),
+    refuse: always(() => (refusals++, 'INVALID_MOVE')),
+    count: always(({ G }) => void (G.refusals = refusals)),
+    hang: always(() => { for (;;); }),
+  },
+}

@@ -11,7 +11,7 @@ import { request, Site, synced } from './site.mjs'
 
 let site, settings, cluster, urls, game
 before(async () => {
-  site = await Site.create(50, { Market: './games.js', Chorus: './games.js' })
+  site = await Site.create(50, { Market: './games.js', Chorus: './games.js', Probe: './games.js' })
   settings = await site.settings('--match-ids', 'ab:6')
   cluster = await startCluster({ ...settings, NODE_GONE_AFTER_MS: '5000' })
   urls = cluster.nodes.map(node => node.url)
@@ -20,7 +20,9 @@ before(async () => {
 after(() => (site.stop(), cluster?.stop()))
 
 /** @param {number} at The node. @param {import('./site.mjs').Seat} seat */
-const open = (at, seat) => synced(site.tapped(urls[at], 'chorus', seat, { transports: ['websocket'], reconnection: false }))
+const connect = (at, seat, name = 'chorus') => site.tapped(urls[at], name, seat, { transports: ['websocket'], reconnection: false })
+/** @param {Parameters<typeof connect>} args */
+const open = (...args) => synced(connect(...args))
 /** Returns the arguments of the moves in a client's log. @param {import('./site.mjs').Client} client */
 const logOf = client => client.getState().log.flatMap(({ action }) => (action.type === 'MAKE_MOVE' ? [action.payload.args?.[0]] : []))
 
@@ -83,6 +85,14 @@ test('a backup has a match with its seats, state and log', async t => {
   const restored = await synced(site.client(node.url, 'chorus', seat))
   restored.moves.sing('after')
   await until('the next move', () => logOf(restored).join() === 'before,after')
+})
+
+test('a move that runs out of time is refused, and the log names the faster engine', async () => {
+  const [seat] = await site.seats(urls[0], 'probe')
+  const ann = await open(0, seat, 'probe')
+  ann.moves.hang()
+  await until('the refusal', () => ann.heard.sync.length > 1)
+  await until('the advice', () => cluster.nodes[0].log.includes('--engine node-26'))
 })
 
 test('chat and presence cross nodes, and the seat of a dead node is disconnected', async () => {

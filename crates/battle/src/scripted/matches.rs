@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::{Blob, MatchState};
+use serverv2_raft::log_limited;
 use serverv2_rules::rng::{BattleSeed, input_seed};
 use serverv2_rules::{RulesContext, RulesError, result_codec};
 
@@ -198,6 +199,9 @@ impl ScriptedEngine {
                     log.console(lines);
                 }
                 log.failure(name, &error);
+                if matches!(error, RulesError::TimedOut(_)) && self.bundle().nodejs.is_none() {
+                    log_limited!(warn, ""; game = log.game, "a game is too slow for the built-in interpreter; use the flag --engine node-26");
+                }
                 let is_lost = matches!(error, RulesError::RunnerLost(_));
                 Err(if is_lost { MatchFailure::Unavailable } else { failed() })
             }
