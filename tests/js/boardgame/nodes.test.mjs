@@ -95,6 +95,15 @@ test('a move that runs out of time is refused, and the log names the faster engi
   await until('the advice', () => cluster.nodes[0].log.includes('--engine node-26'))
 })
 
+test('a refused move runs once', async () => {
+  const [seat] = await site.seats(urls[1], 'probe')
+  const ann = await open(1, seat, 'probe')
+  ann.moves.refuse()
+  ann.moves.count()
+  await until('the count', () => ann.heard.update.length > 0)
+  assert.equal(ann.heard.update[0].G.refusals, 1)
+})
+
 test('chat and presence cross nodes, and the seat of a dead node is disconnected', async () => {
   const seats = await site.seats(urls[0], 'chorus')
   const [ann, bob] = [await open(0, seats[0]), await open(2, seats[1])]

@@ -6,13 +6,18 @@ use std::sync::atomic::Ordering;
 use serverv2_battle::scripted::matches::MatchStep;
 use serverv2_machine::limits::{MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX};
 use serverv2_machine::{
-    Blob, ChangeMatch, MatchChange, MatchKey, MatchPart, MatchRejection, MatchesView, Rejection,
-    SeatProof,
+    Blob, ChangeMatch, MatchChange, MatchKey, MatchPart, MatchPosition, MatchRejection,
+    MatchesView, Rejection, SeatProof,
 };
 
 use super::watchers::OpenMatch;
 use super::{Claim, Match, MatchAction, MatchError, held};
 use crate::Service;
+
+/// Returns what changes whenever a refused move may become valid.
+fn version_of(row: &Match) -> (MatchPosition, u32) {
+    (row.position(), row.revision)
+}
 
 impl Service {
     /// Runs and commits a move. This node's sockets have it when this returns, unless they are still catching up.
@@ -41,12 +46,23 @@ impl Service {
         let (open, mut has_caught_up) = (self.matches.open.enter(key), false);
         loop {
             let turn = open.turn.lock().await;
-            let (row, step) = match self.run_move(&open, by, &action).await {
+            let stored = self.cluster.read(|_, records| {
+                let matches = MatchesView::new(records);
+                matches.get(key).zip(matches.part(key, MatchPart::State))
+            });
+            let seen = stored.value.as_ref().map(|it| version_of(&it.0));
+            let (row, step) = match self.run_move(&open, stored.value, by, &action).await {
                 Ok(ran) => ran,
                 // The client may have seen a move or a join that this node has yet to apply.
-                Err(_) if !has_caught_up && self.cluster.has_peers() => {
+                Err(error) if !has_caught_up && self.cluster.has_peers() => {
                     drop(turn);
                     self.read_barrier().await?;
+                    let now = self.cluster.read(|_, records| MatchesView::new(records).get(key));
+                    if error != MatchError::Unavailable
+                        && now.value.as_ref().map(version_of) == seen
+                    {
+                        return Err(error);
+                    }
                     has_caught_up = true;
                     continue;
                 }
@@ -65,14 +81,11 @@ impl Service {
     async fn run_move(
         &self,
         open: &OpenMatch,
+        stored: Option<(Match, Vec<u8>)>,
         by: SeatProof,
         action: &Arc<MatchAction>,
     ) -> Result<(Match, MatchStep), MatchError> {
-        let stored = self.cluster.read(|_, records| {
-            let matches = MatchesView::new(records);
-            matches.get(open.key).zip(matches.part(open.key, MatchPart::State))
-        });
-        let (row, state) = stored.value.ok_or(MatchError::Unknown)?;
+        let (row, state) = stored.ok_or(MatchError::Unknown)?;
         row.authorise(by)?;
         let (viewers, action) = (open.viewers(&row, |_| true), action.clone());
         let step = self.call_match_rules(&row.pack, move |rules, seed| {
