@@ -104,6 +104,17 @@ test('a refused move runs once', async () => {
   assert.equal(ann.heard.update[0].G.refusals, 1)
 })
 
+test('a spectator on any node gets a sync once the state is no longer withheld', async () => {
+  const [seat] = await site.seats(urls[0], 'probe')
+  const ann = await open(0, seat, 'probe')
+  const spectators = [0, 1].map(at => connect(at, { matchID: seat.matchID }, 'probe'))
+  await until('the spectators', () => (ann.sendChatMessage('anybody?'), spectators.every(it => it.heard.chat.length > 0)))
+  ann.moves.note('first')
+  ann.moves.unveil('second')
+  await Promise.all(spectators.map(synced))
+  assert.deepEqual(spectators.map(logOf), Array(2).fill(['first', 'second']))
+})
+
 test('chat and presence cross nodes, and the seat of a dead node is disconnected', async () => {
   const seats = await site.seats(urls[0], 'chorus')
   const [ann, bob] = [await open(0, seats[0]), await open(2, seats[1])]

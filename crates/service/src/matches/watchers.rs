@@ -74,6 +74,8 @@ struct Watcher {
     is_trusted: bool,
     /// The position that it has been shown. `None` while it waits for a `sync`.
     shown: Option<MatchPosition>,
+    /// Whether a state has been withheld since its last `sync`.
+    has_gap: bool,
     /// The revision and the presence of the seats that it has been shown.
     players: (u32, Vec<Option<bool>>),
 }
@@ -86,6 +88,19 @@ impl Watcher {
             false => row.authorise(*proof).is_ok(),
         };
         self.proof.filter(has_seat).map(|it| it.seat)
+    }
+
+    /// Sends the event about a position, unless that is withheld. After a gap, a client lacks a part of the log, or has no
+    /// state to update, so it waits for a `sync` instead.
+    fn show(&mut self, event: Option<&Arc<MatchEvent>>, position: MatchPosition) {
+        if self.has_gap && event.is_some_and(|it| matches!(it.body, MatchBody::Update { .. })) {
+            self.shown = None;
+            return;
+        }
+        (self.shown, self.has_gap) = (Some(position), event.is_none());
+        if let Some(event) = event {
+            self.socket.send(event);
+        }
     }
 }
 
@@ -170,8 +185,8 @@ impl OpenMatch {
         let log_bytes = from.log_bytes + u32::try_from(step.log.len()).unwrap_or_default();
         for watcher in self.watchers.lock().values_mut().filter(|it| it.shown == Some(from)) {
             let event = events.update(before, watcher.viewer(before), &step.views, &step.log);
-            event.iter().for_each(|event| watcher.socket.send(event));
-            watcher.shown = Some(MatchPosition { moves: from.moves + 1, log_bytes, ..from });
+            watcher
+                .show(event.as_ref(), MatchPosition { moves: from.moves + 1, log_bytes, ..from });
         }
     }
 
@@ -197,9 +212,13 @@ impl OpenMatch {
                 watcher.players = (row.revision, info.connected.clone());
                 events.0.entry((viewer, None)).or_insert_with(|| sync(viewer)).clone()
             };
-            event.iter().for_each(|event| watcher.socket.send(event));
-            watcher.shown = Some(now);
+            watcher.show(event.as_ref(), now);
         }
+    }
+
+    /// Returns whether a watcher waits for the `sync` that ends its gap.
+    fn has_ending_gap(&self) -> bool {
+        self.watchers.lock().values().any(|it| it.has_gap && it.shown.is_none())
     }
 
     /// Shows changes of the seats, and returns those that have a socket here, as bits.
@@ -263,7 +282,14 @@ impl Service {
         }
         let open = self.matches.open.enter(key);
         let number = open.last_watcher.fetch_add(1, Ordering::Relaxed);
-        let watcher = Watcher { socket, proof, is_trusted, shown: None, players: (0, Vec::new()) };
+        let watcher = Watcher {
+            socket,
+            proof,
+            is_trusted,
+            shown: None,
+            has_gap: false,
+            players: (0, Vec::new()),
+        };
         open.watchers.lock().insert(number, watcher);
         let watch = MatchWatch { service: self.clone(), open, number };
         held(async {
@@ -316,7 +342,10 @@ impl Service {
         runtime.spawn(async move {
             let turn = open.turn.lock().await;
             open.is_due.store(false, Ordering::Release);
-            let outcome = service.refresh_match(&open).await;
+            let mut outcome = service.refresh_match(&open).await;
+            if outcome.is_ok() && open.has_ending_gap() {
+                outcome = service.refresh_match(&open).await;
+            }
             drop(turn);
             if outcome == Err(MatchError::Unavailable) && !open.watchers.lock().is_empty() {
                 sleep(POLL_INTERVAL).await;
