@@ -189,6 +189,8 @@ pub(crate) struct Matches {
     open: OpenMatches,
     /// The section `boardgame` of each active scripted pack.
     sections: tokio::sync::Mutex<BTreeMap<PackRef, Option<Arc<str>>>>,
+    /// Held while the `sync` of a long match waits for its share of this node's time.
+    long_syncs: tokio::sync::Mutex<()>,
     created: AtomicU64,
     moves: AtomicU64,
     refused: AtomicU64,

@@ -115,6 +115,17 @@ test('a spectator on any node gets a sync once the state is no longer withheld',
   assert.deepEqual(spectators.map(logOf), Array(2).fill(['first', 'second']))
 })
 
+test('a node sends long logs at 32 MiB a second, however many sockets ask', async () => {
+  const [seat] = await site.seats(urls[0], 'probe')
+  const ann = await open(0, seat, 'probe')
+  for (let at = 0; at < 36; at++) ann.moves.note('x'.repeat(60_000))
+  await until('the moves', () => ann.heard.update.length === 36)
+  const began = performance.now()
+  const tabs = await Promise.all(Array.from({ length: 16 }, () => open(0, seat, 'probe')))
+  assert.ok(performance.now() - began > 1_000)
+  site.stop([ann, ...tabs])
+})
+
 test('chat and presence cross nodes, and the seat of a dead node is disconnected', async () => {
   const seats = await site.seats(urls[0], 'chorus')
   const [ann, bob] = [await open(0, seats[0]), await open(2, seats[1])]

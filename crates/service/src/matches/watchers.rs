@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use parking_lot::Mutex;
 use serverv2_battle::scripted::matches::{MatchStep, MatchViewer, MatchViews, log_for};
 use serverv2_machine::{
@@ -20,6 +21,10 @@ use crate::Service;
 
 /// Interval at which the nodes are compared, and at which a refresh that has failed is repeated.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Length of a log from which its `sync` is paced.
+const LONG_LOG_BYTES: u32 = 256 * 1024;
+/// Rate at which a node reads such logs for all its sockets.
+const LONG_LOG_BYTES_PER_SECOND: f64 = 32.0 * 1024.0 * 1024.0;
 
 type Registry = Mutex<HashMap<MatchKey, Weak<OpenMatch>>>;
 
@@ -248,7 +253,8 @@ impl MatchWatch {
     /// Sends the socket another `sync`, after a read barrier.
     pub async fn sync(&self) -> Result<(), MatchError> {
         held(async {
-            self.service.read_barrier().await?;
+            let position = self.service.find_match(self.open.key).await?.row.position();
+            self.service.pace_sync(position).await;
             let _turn = self.open.turn.lock().await;
             self.open.watchers.lock().entry(self.number).and_modify(|it| it.shown = None);
             self.service.refresh_match(&self.open).await
@@ -280,6 +286,7 @@ impl Service {
         if !is_trusted && !row.is_open() {
             proof.into_iter().try_for_each(|proof| row.authorise(proof))?;
         }
+        held(self.pace_sync(row.position()).map(Ok)).await?;
         let open = self.matches.open.enter(key);
         let number = open.last_watcher.fetch_add(1, Ordering::Relaxed);
         let watcher = Watcher {
@@ -298,6 +305,15 @@ impl Service {
         })
         .await?;
         Ok(watch)
+    }
+
+    /// Waits for the turn of a `sync`. Anybody can fill a match's log and ask for it, and no entry is applied while it is read.
+    async fn pace_sync(&self, position: MatchPosition) {
+        if position.log_bytes >= LONG_LOG_BYTES {
+            let _turn = self.matches.long_syncs.lock().await;
+            let seconds = f64::from(position.log_bytes) / LONG_LOG_BYTES_PER_SECOND;
+            sleep(Duration::from_secs_f64(seconds)).await;
+        }
     }
 
     /// Brings the watchers and this node's stored presence up to date. The caller has the match's turn.
