@@ -121,6 +121,14 @@ test('a fast client is slowed down and loses no move, and a flood loses its tran
   await within('close', closed)
 })
 
+test('a name or data above the limit is refused before the cluster looks for the match', async () => {
+  await deploy(server)
+  const status = async (route, body) => (await request(`${server.url}/games/count/unknown/${route}`, { playerID: 0, ...body })).status
+  const [longest, over] = [4096, 4097].map(length => 'x'.repeat(length))
+  const calls = [['join', { playerName: longest }], ['join', { playerName: over }], ['update', { newName: over }], ['update', { data: over }]]
+  assert.deepEqual(await Promise.all(calls.map(call => status(...call))), [404, 400, 400, 400])
+})
+
 test('the site has the paths that no route has', async () => {
   await deploy(server)
   for (const path of ['/', '/room/a.b', '/games/count/a/b', '/%2e%2e%2fpack']) assert.deepEqual(await get(path), [200, PAGE], path)

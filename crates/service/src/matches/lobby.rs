@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use serverv2_machine::limits::{MATCH_ID_BYTES_MAX, MATCH_VALUE_BYTES_MAX, SEATS_MAX};
+use serverv2_machine::limits::{
+    MATCH_ID_BYTES_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, SEATS_MAX,
+};
 use serverv2_machine::{
     ChangeMatch, CreateMatch, Credential, GameId, InMatch, KeyScope, MatchChange, MatchKey,
     MatchRejection, MatchesView, PacksView, Rejection, ScopedKey, SeatProof,
@@ -78,6 +80,12 @@ fn text_bytes(MatchInfo { row, setup_data, .. }: &MatchInfo) -> usize {
     texts.flatten().map(|it| it.len()).sum::<usize>() + setup_data.as_ref().map_or(0, String::len)
 }
 
+/// Keeps a text that would be rejected out of the Raft log.
+fn check_texts(texts: [Option<&str>; 2]) -> Result<(), MatchRejection> {
+    let fit = texts.into_iter().flatten().all(|it| it.len() <= MATCH_TEXT_BYTES_MAX);
+    fit.then_some(()).ok_or(MatchRejection::TooLarge)
+}
+
 impl Service {
     /// Creates a match, and returns its id. A match that exists with a given id stays as it is.
     pub async fn create_match(
@@ -144,6 +152,9 @@ impl Service {
         if new.setup_data.as_ref().is_some_and(|it| it.len() > MATCH_VALUE_BYTES_MAX) {
             let kib = MATCH_VALUE_BYTES_MAX >> 10;
             return Err(MatchError::Refused(format!("setupData may have {kib} KiB")));
+        }
+        if matches!(&new.id, MatchId::Given(id) if id.len() > MATCH_ID_BYTES_MAX) {
+            return Err(MatchRejection::TooLarge.into());
         }
         if self.cluster.is_space_low() {
             return Err(MatchError::Unavailable);
@@ -238,6 +249,7 @@ impl Service {
         data: Option<String>,
         retry: Option<&str>,
     ) -> Result<(u8, String), MatchError> {
+        check_texts([Some(name.as_str()), data.as_deref()])?;
         let credentials = hex(&self.nonce(retry, &format!("join {:?}", (key, seat, &name, &data))));
         let (credential, name, data) =
             (Credential::of(&credentials), name.into(), data.map(Arc::from));
@@ -270,6 +282,7 @@ impl Service {
         name: Option<String>,
         data: Option<String>,
     ) -> Result<(), MatchError> {
+        check_texts([name.as_deref(), data.as_deref()])?;
         let (name, data) = (name.map(Arc::from), data.map(Arc::from));
         let change = MatchChange::Update { by: claim.proof(), name, data };
         self.change_match(key, change, None).await.map(drop)
