@@ -1,8 +1,10 @@
 //! The events of a game's namespace. None is acknowledged, and a socket's next event waits for the one before.
 
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use serde_json::value::RawValue;
 use serverv2_gateway::socketio::visitors::{Events, Visitor};
@@ -12,6 +14,7 @@ use serverv2_service::matches::{
 };
 use serverv2_service::sockets::DisconnectReason;
 use sha2::{Digest as _, Sha256};
+use tokio::time::{Instant, timeout_at};
 
 use crate::game::{CREDENTIALS, Game, PRESENCE, SEATS_DEFAULT};
 use crate::json::Js;
@@ -20,6 +23,8 @@ use crate::wire::{object, players};
 
 /// The number of refused actions that a socket remembers.
 const REFUSED_MAX: usize = 16;
+/// The delay of the `sync` that answers a repeated one, which doubles up to the maximum.
+const BACKOFF: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 
 /// The arguments of an event, after its name.
 type Arguments<'a> = [Js<'a>; 4];
@@ -32,12 +37,31 @@ struct Client {
     watched: Option<(Arc<Socket>, MatchWatch)>,
     /// The hashes of its latest refused actions.
     refused: VecDeque<[u8; 32]>,
+    /// The time at which a repeated one is answered.
+    sync_due: Option<Instant>,
+    /// The delay of the next such answer.
+    sync_delay: Duration,
 }
 
 /// The task of one socket.
 pub(crate) async fn run(all: Arc<Boardgames>, visitor: Arc<Visitor>, mut events: Events) {
-    let mut client = Client { all, visitor, watched: None, refused: VecDeque::new() };
-    while let Some(event) = events.next().await {
+    let (refused, sync_delay) = (VecDeque::new(), BACKOFF.0);
+    let mut client = Client { all, visitor, watched: None, refused, sync_due: None, sync_delay };
+    loop {
+        // It outlives the timeout, because it may hold an event that waits for a rate limit.
+        let mut next = pin!(events.next());
+        let in_time = match client.sync_due {
+            Some(due) => timeout_at(due, next.as_mut()).await,
+            None => Ok(next.as_mut().await),
+        };
+        let event = match in_time {
+            Ok(event) => event,
+            Err(_) => {
+                Box::pin(client.sync_late()).await;
+                next.await
+            }
+        };
+        let Some(event) = event else { return };
         // The client repeats nothing by itself, but it reconnects and then syncs.
         if let Err(MatchError::Unavailable) = Box::pin(client.handle(event.text())).await {
             return client.visitor.disconnect(DisconnectReason::Isolated);
@@ -64,6 +88,7 @@ impl Client {
     }
 
     async fn sync(&mut self, game: &Arc<Game>, arguments: Arguments<'_>) -> Result<(), MatchError> {
+        self.sync_due = None;
         // Kept until the end, so that the seat stays connected.
         let before = self.watched.take();
         before.iter().for_each(|(socket, _)| socket.is_replaced.store(true, Ordering::Relaxed));
@@ -120,18 +145,35 @@ impl Client {
         };
         match (self.all.service.play_move(game.key(&id), &claim, action).await, &self.watched) {
             (Err(MatchError::Unavailable), _) => Err(MatchError::Unavailable),
+            (Ok(()), _) => {
+                self.sync_delay = BACKOFF.0;
+                Ok(())
+            }
             // The client's board shows the move already.
             (Err(_), Some((socket, watch))) if Js(Some(&socket.id)).display() == id => {
                 // A board that moves whenever its props change would answer each `sync` with the same move.
                 let hash: [u8; 32] = Sha256::digest(text).into();
                 if self.refused.contains(&hash) {
+                    let due = Instant::now() + self.sync_delay;
+                    self.sync_due.get_or_insert(due);
                     return Ok(());
                 }
+                self.sync_due = None;
                 self.refused.truncate(REFUSED_MAX - 1);
                 self.refused.push_front(hash);
                 watch.sync().await
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Answers a repeated refusal.
+    async fn sync_late(&mut self) {
+        (self.sync_due, self.sync_delay) = (None, self.sync_delay.saturating_mul(2).min(BACKOFF.1));
+        if let Some((_, watch)) = &self.watched
+            && watch.sync().await == Err(MatchError::Unavailable)
+        {
+            self.visitor.disconnect(DisconnectReason::Isolated);
         }
     }
 

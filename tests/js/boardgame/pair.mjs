@@ -122,7 +122,7 @@ export class Pair {
     tab.clients.forEach(send)
     const isTaken = before !== (await position())
     if (!isTaken) {
-      // Ours answers only the first refusal of an action.
+      // Ours answers only the first refusal of an action at once.
       const refusal = `${step} ${before}`
       for (const [at, client] of (tab.refused.has(refusal) ? [theirs, ours] : [theirs]).entries()) {
         const { matchID, playerID, credentials, numPlayers } = this.sides[at].real(tab.seat)

@@ -58,17 +58,15 @@ test('no client replaces the state, ends the game, or acts for another seat', as
   assert.deepEqual([G.said, log.map(({ action }) => action.payload.playerID)], [[[1, 'own']], ['0']])
 })
 
-test('a board that repeats a refused move after each sync comes to rest', async () => {
+test('a board that repeats a refused move after each sync is answered late', async () => {
   const [, bob] = await site.seats(server.url, 'default')
   const client = await open('default', bob)
   const move = () => client.moves.say('out of turn')
   client.transport.socket.on('sync', move)
+  const began = performance.now()
   move()
-  await until('the refusal', () => client.heard.sync.length > 1)
-  // A socket's events are handled in order, so this follows the answer to the repeated move.
-  client.sendChatMessage('done')
-  await until('the message', () => client.chatMessages.length > 0)
-  assert.equal(client.heard.sync.length, 2)
+  await until('two refusals', () => client.heard.sync.length > 2)
+  assert.ok(performance.now() - began > 1_900)
 })
 
 test('the deck, the seed and the hand of another seat stay on the server, and nobody chats as another', async () => {
