@@ -226,7 +226,7 @@ function check({ game, engine, warned, name, place, version, minor }, options, w
     throw new Error(`${place}: ${problem}, so anybody can see any hand. Upgrade to 0.43, or pass --open-hands`)
   }
   if (minor === 39 && Number.parseInt(version.split('.')[2], 10) < 13)
-    warn(`a client of boardgame.io ${version} freezes after a lost connection, as when a node stops: install 0.39.16 and rebuild the site`)
+    warn(`a client of boardgame.io ${version} freezes after a lost connection until its player moves: install 0.39.16 and rebuild the site`)
   try {
     engine.start(game.minPlayers ?? 2, undefined)
   } catch {

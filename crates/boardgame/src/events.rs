@@ -16,7 +16,7 @@ use serverv2_service::sockets::DisconnectReason;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout_at};
 
-use crate::game::{CREDENTIALS, Game, PRESENCE, SEATS_DEFAULT};
+use crate::game::{CREDENTIALS, Game, PRESENCE, RESYNC, SEATS_DEFAULT};
 use crate::json::Js;
 use crate::registry::Boardgames;
 use crate::wire::{object, players};
@@ -124,12 +124,12 @@ impl Client {
 
     async fn update(
         &mut self,
-        game: &Game,
+        game: &Arc<Game>,
         arguments: Arguments<'_>,
         text: &str,
     ) -> Result<(), MatchError> {
-        let [action, state_id, id, player] = arguments;
-        let (action, id) = (action.fields(), id.display());
+        let [action, state_id, sent_id, player] = arguments;
+        let (action, id) = (action.fields(), sent_id.display());
         // Version 0.44 also sends an action that only concerns the client.
         if action.get("payload").is_nullish() {
             return Ok(());
@@ -143,7 +143,13 @@ impl Client {
             args: payload.get("args").json(),
             state_id: state_id.integer().unwrap_or(-1),
         };
-        match (self.all.service.play_move(game.key(&id), &claim, action).await, &self.watched) {
+        let played = self.all.service.play_move(game.key(&id), &claim, action).await;
+        let is_found = !matches!(played, Err(MatchError::Unknown | MatchError::Unavailable));
+        // After a reconnect, this is the first time that such a client names its match.
+        if is_found && game.version < RESYNC && self.watched.is_none() {
+            return Box::pin(self.sync(game, [sent_id, player, Js(None), Js(None)])).await;
+        }
+        match (played, &self.watched) {
             (Err(MatchError::Unavailable), _) => Err(MatchError::Unavailable),
             (Ok(()), _) => {
                 self.sync_delay = BACKOFF.0;

@@ -12,6 +12,8 @@ use tracing::warn;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Version(u32, u32, u32);
 
+/// A client sends `sync` again when it reconnects.
+pub(crate) const RESYNC: Version = Version(0, 39, 13);
 /// The lobby says "match" for "room", and lists all metadata.
 pub(crate) const MATCHES: Version = Version(0, 40, 0);
 /// `matchData` and `isConnected`.

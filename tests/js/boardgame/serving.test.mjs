@@ -129,6 +129,27 @@ test('a name or data above the limit is refused before the cluster looks for the
   assert.deepEqual(await Promise.all(calls.map(call => status(...call))), [404, 400, 400, 400])
 })
 
+test('a client that reconnects without a sync follows its match again from its next move', async () => {
+  await deploy(server, '0.39.12')
+  const [ann, bob] = await site.seats(server.url, 'count')
+  const { matchID } = ann
+  const [first, second] = [await session('EIO=3'), await session('EIO=3')]
+  for (const { socket, hears } of [first, second]) {
+    await hears('40')
+    socket.send('40/count')
+    await hears('40/count')
+  }
+  const move = ({ socket }, { playerID, credentials }) =>
+    socket.send(`42/count,${JSON.stringify(['update', { type: 'MAKE_MOVE', payload: { type: 'add', args: [1], credentials } }, 0, matchID, playerID])}`)
+  // It is not his turn.
+  move(second, bob)
+  await second.hears(`42/count,["sync","${matchID}",{"state":{"G":{"sum":0}`)
+  move(first, ann)
+  await first.hears(`42/count,["sync","${matchID}",{"state":{"G":{"sum":1}`)
+  await second.hears(`42/count,["update","${matchID}",{"G":{"sum":1}`)
+  for (const { socket } of [first, second]) socket.close()
+})
+
 test('the site has the paths that no route has', async () => {
   await deploy(server)
   for (const path of ['/', '/room/a.b', '/games/count/a/b', '/%2e%2e%2fpack']) assert.deepEqual(await get(path), [200, PAGE], path)
