@@ -22,7 +22,7 @@ use crate::game::{Game, SOCKET_IO_4};
 /// Interval between checks for retired games, and for whether this node may keep its sockets.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The games that are served, ordered by id.
+/// The games that are served, ordered by id, with the retired ones last.
 pub(crate) type Games = Arc<[Arc<Game>]>;
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use serverv2_base::system::random::wall_ms;
 use serverv2_battle::scripted::ScriptedEngine;
 pub use serverv2_battle::scripted::matches::MatchAction;
 use serverv2_battle::scripted::matches::MatchFailure;
@@ -35,6 +36,8 @@ use crate::Service;
 const HOLD_MAX: Duration = Duration::from_secs(20);
 /// Delay before something that has failed for want of a leader or a runner is tried again.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// Time for which a retired game is served after the last move in any of its matches, in milliseconds.
+const RETIRED_IDLE_MS: u64 = 3_600_000;
 
 /// The reason why a request about a match has failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -202,11 +205,21 @@ async fn held<T>(request: impl Future<Output = Result<T, MatchError>>) -> Result
 }
 
 impl Service {
-    /// Returns the games that serve boardgame.io's protocol. It reads each pack once, and starts no interpreter.
+    /// Returns the games that serve boardgame.io's protocol, followed by the retired ones that are still being played. It
+    /// reads each pack once, and starts no interpreter.
     pub async fn match_games(&self) -> Vec<MatchGame> {
         let mut sections = self.matches.sections.lock().await;
-        let games = self.cluster.read(|machine, _| {
-            machine.games().filter(|it| !it.is_retired && it.pack.is_scripted()).collect::<Vec<_>>()
+        let since = wall_ms().saturating_sub(RETIRED_IDLE_MS);
+        let games = self.cluster.read(|machine, records| {
+            let is_played = |game: &GameId| {
+                let last = |is_unlisted| MatchesView::new(records).latest(game, is_unlisted).next();
+                [false, true].into_iter().filter_map(last).any(|(at, _)| at.0 > since)
+            };
+            let scripted = machine.games().filter(|it| it.pack.is_scripted());
+            let mut games: Vec<_> =
+                scripted.filter(|it| !it.is_retired || is_played(&it.id)).collect();
+            games.sort_by_key(|it| it.is_retired);
+            games
         });
         if sections.len() > games.value.len() {
             sections.retain(|pack, _| games.value.iter().any(|it| it.pack == *pack));

@@ -150,6 +150,17 @@ test('a client that reconnects without a sync follows its match again from its n
   for (const { socket } of [first, second]) socket.close()
 })
 
+test('a retired game takes no new match, and its running ones go on', async () => {
+  const id = await deploy(server)
+  const [ann] = await site.seats(server.url, 'count')
+  await server.node.cli('games', 'retire', id)
+  const { status, body } = await request(`${server.url}/games/count/create`, {})
+  assert.deepEqual([status, body], [400, 'the game is retired'])
+  const client = await synced(site.tapped(server.url, 'count', ann))
+  client.moves.add(3)
+  await until('the move', () => client.heard.update.at(-1)?.G.sum === 3)
+})
+
 test('the site has the paths that no route has', async () => {
   await deploy(server)
   for (const path of ['/', '/room/a.b', '/games/count/a/b', '/%2e%2e%2fpack']) assert.deepEqual(await get(path), [200, PAGE], path)

@@ -160,7 +160,7 @@ impl Service {
             return Err(MatchError::Unavailable);
         }
         let game = self.cluster.read(|machine, _| machine.game(Some(new.game.as_str()))).value;
-        let pack = game.map_err(|_| MatchError::Unknown)?.pack;
+        let pack = game.map_err(|_| MatchError::Refused("the game is retired".into()))?.pack;
         // A new cluster offers its games before it has stored their rules.
         while !self.cluster.read(|_, records| PacksView::new(records).is_complete(&pack)).value {
             sleep(RETRY_DELAY).await;
