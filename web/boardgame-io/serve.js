@@ -91,6 +91,8 @@ export function toMatchRules(game, { minor, spectators }) {
   /** @type {Record<string, (call: any, findSecret: FindSecret) => string>} */
   const calls = {
     start({ numPlayers, setupData }) {
+      // As with a move's arguments, `table[name].size = 0` would change every object of the interpreter.
+      if (JSON.stringify(setupData)?.includes('"__proto__"')) throw new Refusal('That setupData is not allowed.')
       const problem = engine.game.validateSetupData?.(setupData, numPlayers)
       if (problem !== undefined) throw new Refusal(String(problem))
       const match = engine.start(numPlayers, setupData)

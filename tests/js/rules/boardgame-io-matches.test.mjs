@@ -126,3 +126,17 @@ test('instances and functions in G become data, with a warning', async () => {
   assert.match(String(warnings), /^server.js:3: .*"card" is an instance of Card$/)
   assert.deepEqual((await (await localMatch(packs[0])).send(0, 'MAKE_MOVE', 'raise')).views[0].G, { card: { rank: 8 } })
 })
+
+test("a stranger's setupData cannot change the objects of other matches", async () => {
+  const game = `export default {
+    setup(_, data) {
+      const decks = { red: {} }
+      if (data) decks[data.deck].isChosen = true
+      return { decks }
+    },
+    moves: { wait() {} },
+  }`
+  const { packs } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
+  const refusal = async deck => (await localMatch(packs[0], 2, { deck })).started.refused
+  assert.deepEqual([await refusal('red'), await refusal('__proto__')], [undefined, 'That setupData is not allowed.'])
+})
