@@ -228,8 +228,11 @@ class Reader {
   #readHistory() {
     for (const action of ['undo', 'redo']) {
       for (const use of this.#usesOfName(action)) {
-        const { before, code } = use
+        const { before, after, code } = use
         const [member, owner] = /(\w*)[!?]?\.$/.exec(before) ?? []
+        // Many a board destructures all its props.
+        const [, name = action] = /^\s*:\s*(\w+)/.exec(after) ?? []
+        if (!member && usesOf([code], String.raw`(?<![\w.])${name}\b`).length < 2) continue
         const hasProps = () => new RegExp(String.raw`\b${owner}\??\.(?:G\b|moves\??\.|events\??\.)`).test(code)
         const source = member ? owner !== 'this' && (owner === 'props' || (owner && hasProps()) ? 'props' : 'other') : sourceOf(use)
         if (source === 'props') this.calls[action] = true
