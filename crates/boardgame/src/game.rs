@@ -8,6 +8,8 @@ use serverv2_machine::{GameId, PackRef};
 use serverv2_service::matches::{MatchGame, MatchId, MatchKey, NewMatch};
 use tracing::warn;
 
+use crate::listing::Listing;
+
 /// A release of boardgame.io.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Version(u32, u32, u32);
@@ -88,6 +90,7 @@ pub(crate) struct Game {
     pub(crate) version: Version,
     /// Whether its pack's assets are a site.
     pub(crate) has_site: bool,
+    pub(crate) listing: Listing,
     origins: Vec<Regex>,
     section: Section,
 }
@@ -106,6 +109,7 @@ impl Game {
             name: section.name.clone(),
             version,
             has_site: section.site,
+            listing: Listing::default(),
             origins,
             section,
         })

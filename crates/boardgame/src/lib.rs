@@ -5,6 +5,7 @@ mod cors;
 mod events;
 mod game;
 mod json;
+mod listing;
 pub mod lobby;
 mod registry;
 mod wire;

@@ -9,12 +9,13 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderName, StatusCode, Uri};
 use axum::routing::{get, post};
 use percent_encoding::percent_decode_str;
-use serverv2_service::matches::{MatchError, MatchInfo};
+use serverv2_service::matches::MatchError;
 
 pub use self::call::BODY_BYTES_MAX;
 use self::call::{Call, Refusal, forbidden, plain};
-use crate::game::{ANY_SEAT, MATCHES, PLAYER_RANGE, SEATS_DEFAULT};
+use crate::game::{ANY_SEAT, Game, MATCHES, PLAYER_RANGE, SEATS_DEFAULT};
 use crate::json::parse_int;
+use crate::listing::Listed;
 use crate::registry::Boardgames;
 use crate::wire::{array, metadata, object, quote};
 
@@ -72,27 +73,39 @@ async fn names(call: Call) -> Answer {
 }
 
 async fn list(call: Call) -> Answer {
-    let game = &call.game;
-    let found = match call.require_game() {
-        Ok(()) => {
-            call.all.service.list_matches(&game.id, false).await.map_err(|it| call.refusal(it))?
-        }
-        Err(_) => Vec::new(),
-    };
+    let mut matches = String::new();
+    if call.require_game().is_ok() {
+        let read = read_listing(call.all.clone(), call.game.clone());
+        let answer = call.game.listing.answer(read, filter(&call)).await;
+        matches = answer.map_err(|it| call.refusal(it))?;
+    }
+    Ok(json(format!("{{\"{}\":[{matches}]}}", call.word("rooms", "matches"))))
+}
+
+async fn read_listing(all: Arc<Boardgames>, game: Arc<Game>) -> Result<Vec<Listed>, MatchError> {
+    let found = all.service.list_matches(&game.id, false).await?;
+    let listed = found.iter().map(|it| Listed {
+        json: metadata(&game, it, "gameID"),
+        updated: it.row.updated.0,
+        is_over: it.row.gameover.is_some(),
+    });
+    Ok(listed.collect())
+}
+
+/// Returns the test of whether a request's query asks for a match.
+fn filter(call: &Call) -> impl Fn(&Listed) -> bool + use<> {
     let parameter = |name: &str| {
         let mut pairs = url::form_urlencoded::parse(call.query.as_bytes());
-        Some(pairs.find(|(it, _)| it == name).filter(|_| game.version >= MATCHES)?.1)
+        Some(pairs.find(|(it, _)| it == name).filter(|_| call.game.version >= MATCHES)?.1)
     };
     let time = |name: &str| u64::try_from(parse_int(&parameter(name)?)?).ok().filter(|it| *it > 0);
     let (after, before) = (time("updatedAfter"), time("updatedBefore"));
     let is_over = parameter("isGameover").and_then(|it| it.to_lowercase().parse::<bool>().ok());
-    let found = found.iter().filter(|MatchInfo { row, .. }| {
-        is_over.is_none_or(|it| it == row.gameover.is_some())
-            && after.is_none_or(|it| row.updated.0 > it)
-            && before.is_none_or(|it| row.updated.0 < it)
-    });
-    let matches = array(found.map(|it| metadata(game, it, "gameID")));
-    Ok(json(object(&[(call.word("rooms", "matches"), Some(&matches))])))
+    move |listed: &Listed| {
+        is_over.is_none_or(|it| it == listed.is_over)
+            && after.is_none_or(|it| listed.updated > it)
+            && before.is_none_or(|it| listed.updated < it)
+    }
 }
 
 async fn show(call: Call) -> Answer {

@@ -41,6 +41,19 @@ test('a request that a proxy repeats at another node is applied once', async () 
   assert.deepEqual((await request(game(2))).body, { matches: [] })
 })
 
+test('a lobby shows a client its create and join at once, on another node and while many poll it', async () => {
+  const url = at => `${urls[at]}/games/probe`
+  const crowd = () => Array.from({ length: 50 }, () => request(url(1)))
+  const polls = crowd()
+  const { matchID } = (await request(`${url(0)}/create`, {})).body
+  const names = async () => (await request(url(1))).body.matches.find(it => it.matchID === matchID).players.map(it => it.name)
+  assert.deepEqual(await names(), [undefined, undefined])
+  polls.push(...crowd())
+  await request(`${url(0)}/${matchID}/join`, { playerName: 'Ann' })
+  assert.deepEqual(await names(), ['Ann', undefined])
+  assert.ok((await Promise.all(polls)).every(it => it.status === 200))
+})
+
 test('short ids are drawn again until one is free', async () => {
   const created = await Promise.all(Array.from({ length: 24 }, (_, at) => request(`${game(at % 3)}/create`, { unlisted: true })))
   assert.equal(new Set(created.map(it => it.body.matchID).filter(id => /^[ab]{6}$/.test(id))).size, 24)
