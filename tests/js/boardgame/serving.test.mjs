@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 
-import { createGuest, PATIENT, startServer, writeFiles } from '../server.mjs'
+import { createGuest, PATIENT, repeat, startServer, writeFiles } from '../server.mjs'
 import { until, within } from '../wait.mjs'
 import { ORIGIN, request, Site, synced } from './site.mjs'
 
@@ -159,6 +159,15 @@ test('a retired game takes no new match, and its running ones go on', async () =
   const client = await synced(site.tapped(server.url, 'count', ann))
   client.moves.add(3)
   await until('the move', () => client.heard.update.at(-1)?.G.sum === 3)
+})
+
+test('a listing counts names at their size in JSON', async t => {
+  const own = await startServer({ ...PATIENT, RATE_LIMIT_MATCHES: '0' })
+  t.after(() => own.stop())
+  await deploy(own)
+  // Each match has 192 KiB, and a node reads 25 at a time.
+  await repeat(51, 17, () => site.seats(own.url, 'count', Array(8).fill('\x01'.repeat(4096))))
+  assert.equal((await request(`${own.url}/games/count`)).body.matches.length, 50)
 })
 
 test('the site has the paths that no route has', async () => {

@@ -75,9 +75,17 @@ fn number(nonce: &[u8; 32]) -> u64 {
     u64::from_be_bytes(std::array::from_fn(|at| nonce[at]))
 }
 
+/// Returns the size of a match's texts as JSON, which has six bytes for a control character in a name.
 fn text_bytes(MatchInfo { row, setup_data, .. }: &MatchInfo) -> usize {
+    let names = row.seats.iter().filter_map(|it| it.name.as_deref());
+    let escapes = names.flat_map(str::bytes).map(|byte| match byte {
+        0..0x20 => 5_usize,
+        b'"' | b'\\' => 1,
+        _ => 0,
+    });
     let texts = row.seats.iter().flat_map(|it| [&it.name, &it.data]).chain([&row.gameover]);
-    texts.flatten().map(|it| it.len()).sum::<usize>() + setup_data.as_ref().map_or(0, String::len)
+    texts.flatten().map(|it| it.len()).chain(escapes).sum::<usize>()
+        + setup_data.as_ref().map_or(0, String::len)
 }
 
 /// Keeps a text that would be rejected out of the Raft log.
