@@ -2,7 +2,7 @@
 //
 // SERVERV2_URL names a running one instead; else SERVERV2_BIN must name the binary.
 
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 
@@ -175,6 +175,12 @@ async function startAll(nodes) {
   }
   await Promise.all(nodes.map(node => node.start())).catch(error => stop().then(() => Promise.reject(error)))
   return stop
+}
+
+/** Returns the contents of all files in a node's data directory. Throws if one is deleted meanwhile. @param {Node} node */
+export function storedIn(node) {
+  const files = readdirSync(node.dir, { recursive: true, withFileTypes: true }).filter(entry => entry.isFile())
+  return files.map(file => readFileSync(join(file.parentPath, file.name), 'latin1')).join('\n')
 }
 
 /** Starts a server; gives its URL and a function that ends it. */

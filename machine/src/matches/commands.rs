@@ -23,6 +23,7 @@ use crate::limits::{
     MATCH_VALUE_BYTES_MAX, MATCHES_MAX, RESULT_BYTES_MAX, SEATS_MAX, STEP_RESULT_BYTES_MAX,
 };
 use crate::packs::PacksView;
+use crate::records::{self, Counter};
 use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 use crate::webhooks::{Subject, WebhooksView, WebhooksWriter};
@@ -318,6 +319,7 @@ impl CommandHandler for ChangeMatch {
                 let seat = row.describe(by.seat, None, None)?;
                 (seat.name, seat.credential) = (None, None);
                 is_removed = row.seats.iter().all(|it| it.name.is_none());
+                records::count(ctx.records, Counter::MatchDeletions, 1);
             }
             MatchChange::Update { by, name, data } => {
                 row.describe(by.seat, name.as_ref(), data.as_ref())?;

@@ -71,6 +71,11 @@ impl<'a> MatchesView<'a> {
         self.0.counter(Counter::Matches)
     }
 
+    /// Returns how often a player has left a match or a match has expired. Their names stay in the files until a scrub.
+    pub fn deletions(self) -> u64 {
+        self.0.counter(Counter::MatchDeletions)
+    }
+
     /// Returns a match.
     pub fn get(self, key: MatchKey) -> Option<Match> {
         let decoded = codec::decode_room(FORMAT, &self.part(key, MatchPart::Row)?);
@@ -188,6 +193,7 @@ pub(crate) fn expire(records: &mut dyn Records, now: LogTime) {
         let mut writer = MatchWriter(records, key);
         if row.expires <= now {
             writer.remove(&row);
+            records::count(writer.0, Counter::MatchDeletions, 1);
         } else {
             row.indexed.0 = row.expires;
             writer.mark(due_key(row.expires, key));

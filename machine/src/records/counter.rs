@@ -80,6 +80,8 @@ pub(crate) enum Counter {
     StoredProtection = 36,
     /// Number of matches of boardgame.io games.
     Matches = 37,
+    /// Number of times that a player has left such a match, or that one has expired.
+    MatchDeletions = 38,
 }
 
 /// Values that exist at most once. Append-only.

@@ -179,6 +179,19 @@ fn log_is_complete_up_to_the_limit_on_moves() {
 }
 
 #[test]
+fn leaving_and_expiry_are_counted_for_the_next_scrub() {
+    let mut world = world_with_match();
+    for (commands, deletions) in [
+        ("match join a ann\nmatch join a bob\nmatch leave a 0 as=bob", 0),
+        ("match leave a 0 as=ann", 1),
+        ("wait 2592000000\ntick", 2),
+    ] {
+        goldenscript::generate(&mut world, &format!("{commands}\n---\n")).unwrap();
+        assert_eq!(MatchesView::new(&world.records).deletions(), deletions, "{commands}");
+    }
+}
+
+#[test]
 fn matches_and_their_texts_are_limited() {
     let (mut world, key) = (world_with_match(), MatchKey::new(&game(), "a"));
     let create = |id: Arc<str>, setup_data| CreateMatch {

@@ -6,8 +6,8 @@ import { after, before, test } from 'node:test'
 import { startReceiver } from '../backend.mjs'
 import { startBrowser } from '../browser.mjs'
 import { openConsole } from '../console-page.mjs'
-import { startServer } from '../server.mjs'
-import { until } from '../wait.mjs'
+import { startServer, storedIn } from '../server.mjs'
+import { eventually, until } from '../wait.mjs'
 import { request, Site, synced } from './site.mjs'
 
 const GAME = 'four-in-a-row'
@@ -64,4 +64,14 @@ test('the console lists matches with their names as text, and removes one', asyn
   await page.getByRole('button', { name: 'Remove the match' }).click()
   await page.getByText('No match has this ID.').waitFor()
   assert.equal((await request(`${server.url}/games/${GAME}/${matchID}`)).status, 404)
+})
+
+test('the name of a player who has left goes from the files like an expired report', async t => {
+  const { url, node, stop } = await startServer({ ...(await site.settings()), BATTLE_REPORT_RETENTION: '1m' })
+  t.after(stop)
+  const [{ matchID, playerID, credentials }] = await site.seats(url, GAME, ['Planted Name', 'Bob'])
+  const isStored = () => storedIn(node).includes('Planted Name')
+  await eventually('the name on disk', isStored)
+  await request(`${url}/games/${GAME}/${matchID}/leave`, { playerID, credentials })
+  await eventually('the scrub', () => node.log.includes('removed expired data') && !isStored())
 })

@@ -1,12 +1,10 @@
 // An erased player of a scripted game: what they brought and typed is in no response, file or log line of any node.
 
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 
 import { begin, closeAll, Player } from '../player.mjs'
-import { createGuest, PATIENT, startCluster, UNLIMITED, writePack } from '../server.mjs'
+import { createGuest, PATIENT, startCluster, storedIn, UNLIMITED, writePack } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
 
 const [NAME, DECK, TYPED] = ['Planted Name', 'planted-deck', 'planted-text']
@@ -42,12 +40,6 @@ async function shown(node, opponent, rooms) {
   return texts.join('\n')
 }
 
-/** Returns the contents of all files in a node's data directory. Throws if one is deleted meanwhile. */
-function stored(node) {
-  const files = readdirSync(node.dir, { recursive: true, withFileTypes: true }).filter(entry => entry.isFile())
-  return files.map(file => readFileSync(join(file.parentPath, file.name), 'latin1')).join('\n')
-}
-
 test('an erasure removes a player from finished, failed and running battles', async () => {
   const [first, second] = cluster.nodes
   const { playerId } = await createGuest(first.url)
@@ -76,7 +68,7 @@ test('an erasure removes a player from finished, failed and running battles', as
   await first.cli('erasure', 'scrub')
   for (const node of cluster.nodes) {
     assert.deepEqual(found(await shown(node, bob.playerId, rooms)), [], 'responses')
-    assert.deepEqual(found(await eventually('the files', () => stored(node))), [], 'files')
+    assert.deepEqual(found(await eventually('the files', () => storedIn(node))), [], 'files')
     assert.deepEqual(found(node.log.replaceAll(playerId, '')), [], 'log lines')
   }
 })
