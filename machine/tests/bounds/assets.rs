@@ -152,7 +152,8 @@ fn list_of_assets_is_limited() {
         world.assert_rejected(invalid, &Rejection::InputInvalid);
     }
     // These sizes have the longest encoding.
-    let size = |number| if number < 360 { 1 << 16 } else { 251 };
+    let large = (ASSETS_BYTES_MAX as usize - 251 * ASSET_FILES_MAX) / ((1 << 16) - 251);
+    let size = |number| if number < large { 1 << 16 } else { 251 };
     let longest = start_with(1, (0..ASSET_FILES_MAX).map(|number| sized(number, size(number))));
     let encoded = bincode::serde::encode_to_vec(&longest, bincode::config::standard()).unwrap();
     assert!(encoded.len() <= REPORT_BYTES_MAX);
