@@ -54,12 +54,11 @@ pub(crate) async fn run(all: Arc<Boardgames>, visitor: Arc<Visitor>, mut events:
             Some(due) => timeout_at(due, next.as_mut()).await,
             None => Ok(next.as_mut().await),
         };
-        let event = match in_time {
-            Ok(event) => event,
-            Err(_) => {
-                Box::pin(client.sync_late()).await;
-                next.await
-            }
+        let event = if let Ok(event) = in_time {
+            event
+        } else {
+            Box::pin(client.sync_late()).await;
+            next.await
         };
         let Some(event) = event else { return };
         // The client repeats nothing by itself, but it reconnects and then syncs.
