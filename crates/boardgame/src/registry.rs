@@ -78,10 +78,10 @@ impl Boardgames {
             match Game::parse(one) {
                 Ok(game) if games.iter().all(|it| it.name != game.name) => games.push(game.into()),
                 Ok(_) => {
-                    warn!(game = %one.id, "a game is not served, because another has its name; give it another, or retire one")
+                    warn!(game = %one.id, "a game is not served, because another has its name; give it another, or retire one");
                 }
                 Err(error) => {
-                    warn!(game = %one.id, %error, "a game is not served, because its section `boardgame` is invalid; run its build again")
+                    warn!(game = %one.id, %error, "a game is not served, because its section `boardgame` is invalid; run its build again");
                 }
             }
         }
