@@ -29,7 +29,8 @@ async function deploy({ node }, version = '0.50.2') {
   const path = join(pack, 'pack.json')
   const manifest = JSON.parse(readFileSync(path, 'utf8'))
   writeFileSync(path, JSON.stringify({ ...manifest, boardgame: { ...manifest.boardgame, version } }))
-  await node.cli('deploy', pack)
+  // The default game cannot be retired.
+  await node.cli('deploy', pack, '--default', 'starter')
   return manifest.id
 }
 
