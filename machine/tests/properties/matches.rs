@@ -52,7 +52,7 @@ impl MatchModel {
             prop_assert!(PacksView::new(&state.records).is_complete(&row.pack), "its pack is gone");
         }
         let [chunks, due, listed] =
-            [b'>', b'?', b'@'].map(|tag| count_records(&state.records, tag));
+            b">?@".map(|tag| count_records(&state.records, tag));
         prop_assert_eq!([matches.count() as usize, due, listed], [self.0.len(); 3]);
         prop_assert_eq!(chunks == 0, self.0.is_empty());
         Ok(())

@@ -165,7 +165,7 @@ fn log_is_complete_up_to_the_limit_on_moves() {
         match apply(&mut world, moves.into(), ChangeMatch { key, change }) {
             Ok(_) => log.extend(line),
             Err(error) => {
-                assert_eq!((moves, error), (MATCH_MOVES_MAX, MatchRejection::LogFull.into()))
+                assert_eq!((moves, error), (MATCH_MOVES_MAX, MatchRejection::LogFull.into()));
             }
         }
     }
