@@ -78,6 +78,10 @@ pub(crate) enum Counter {
     LastProtection = 35,
     /// Version of the last protection that no longer waits.
     StoredProtection = 36,
+    /// Number of matches of boardgame.io games.
+    Matches = 37,
+    /// Number of times that a player has left such a match, or that one has expired.
+    MatchDeletions = 38,
 }
 
 /// Values that exist at most once. Append-only.
