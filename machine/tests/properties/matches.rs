@@ -51,8 +51,7 @@ impl MatchModel {
             prop_assert!(matches.log(*key, 0, row.position().log_bytes) == expected.log);
             prop_assert!(PacksView::new(&state.records).is_complete(&row.pack), "its pack is gone");
         }
-        let [chunks, due, listed] =
-            b">?@".map(|tag| count_records(&state.records, tag));
+        let [chunks, due, listed] = b">?@".map(|tag| count_records(&state.records, tag));
         prop_assert_eq!([matches.count() as usize, due, listed], [self.0.len(); 3]);
         prop_assert_eq!(chunks == 0, self.0.is_empty());
         Ok(())
