@@ -16,7 +16,7 @@ impl Draw<'_> {
             id: self.of(MATCH_IDS).into(),
             serial: self.below(1_000) as u64,
             pack: self.or_wrong(game.pack, self.any_pack()),
-            seats: self.size(self.of([1, 2, 3]), SEATS_MAX) as u8,
+            seats: self.size(self.of([1, 2, 3]), MATCH_SEATS_MAX.into()) as u8,
             setup_data: self.one_in(2).then(|| self.text(MATCH_TEXT_BYTES_MAX)),
             is_unlisted: self.one_in(2),
             keep_ms: self.or_wrong(self.of([DAY_MS, 30 * DAY_MS]), self.ms()),
@@ -45,7 +45,10 @@ impl Draw<'_> {
             8 => MatchChange::Update { by, name: self.of([None, Some(name)]), data },
             9 => MatchChange::PlayAgain(by, self.create_match()?.into()),
             10 => MatchChange::Chat(by, name),
-            11 => self.or_wrong(MatchChange::Connected(self.below(256) as u8), MatchChange::Remove),
+            11 => self.or_wrong(
+                MatchChange::Connected((self.below(256) as u128) << self.of([0, 96])),
+                MatchChange::Remove,
+            ),
             _ => {
                 let moves = row.moves.saturating_sub(self.one_in(4).into());
                 let after = MatchPosition { moves, ..row.position() };

@@ -306,6 +306,10 @@ pub const MATCH_ID_BYTES_MAX: usize = 256;
 pub const MATCH_VALUE_BYTES_MAX: usize = 64 * 1024;
 /// Maximum size of a seat's name, of its data, and of a chat message in a match. A larger one is rejected.
 pub const MATCH_TEXT_BYTES_MAX: usize = 4 * 1024;
+/// Maximum number of seats in a match. Many a site creates its largest table, and starts with those who have come.
+pub const MATCH_SEATS_MAX: u8 = 100;
+/// Maximum size of the names and data of all seats of a match. A join or an update beyond it is rejected.
+pub const MATCH_SEAT_TEXTS_BYTES_MAX: usize = 64 * 1024;
 /// Maximum number of moves in a match. Further ones are rejected, and the match stays.
 pub const MATCH_MOVES_MAX: u32 = 20_000;
 /// Maximum size of a match's log, with the same outcome.

@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use serverv2_battle::clocks::{ANIMATIONS_MAX, ANIMATIONS_PER_TURN_MAX, PAUSE_PER_TURN_MAX_MS};
 use serverv2_battle::replica::SEAT_OPTIONAL_INPUTS_MAX;
+use serverv2_battle::scripted::matches::MATCH_CALL_TIME_MAX;
 use serverv2_machine::limits::{
     ADDED_TIME_MAX_MS, ADJUSTMENTS_MAX, BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX,
     CODE_RESEND_MS, CODE_TRIES_MAX, CODE_WINDOWS_MAX, CODES_MAX, CORRESPONDENCE_PER_PLAYER_MAX,
     EXTERNAL_ID_BYTES_MAX, HOLIDAY_MAX_MS, INPUTS_MAX, LOGINS_PER_PLAYER_MAX, MATCH_ID_BYTES_MAX,
-    MATCH_LOG_BYTES_MAX, MATCH_MOVES_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX,
-    OLDER_SOCKETS_MAX, OPTIONS_BYTES_MAX, PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
-    PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX, REFERENCE_BYTES_MAX, REVOCATIONS_MAX,
-    ROOMS_MAX, SECRET_IDS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
+    MATCH_LOG_BYTES_MAX, MATCH_MOVES_MAX, MATCH_SEAT_TEXTS_BYTES_MAX, MATCH_SEATS_MAX,
+    MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX, OLDER_SOCKETS_MAX, OPTIONS_BYTES_MAX,
+    PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX,
+    REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SECRET_IDS_MAX, SESSIONS_MAX,
+    SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
 use serverv2_service::rules_calls::{CALLS_PER_PACK_MAX, CHECK_WAIT_MAX};
 use serverv2_service::spectators::replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
@@ -40,6 +42,9 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Id of a boardgame.io match", bytes(MATCH_ID_BYTES_MAX), "11", "it is not created"),
         ("Its `setupData`, or a move's arguments", bytes(MATCH_VALUE_BYTES_MAX), "under 1 KB", "400; the move is refused"),
         ("A name, `data` or chat message in it", bytes(MATCH_TEXT_BYTES_MAX), "a few words", "400; the message is dropped"),
+        ("Its seats", count(MATCH_SEATS_MAX), "2 to 10", "400"),
+        ("All their names and `data`", bytes(MATCH_SEAT_TEXTS_BYTES_MAX), "under 1 KB", "400"),
+        ("CPU time of a call of its game", time(MATCH_CALL_TIME_MAX), "1 ms", "the move is refused"),
         ("Its moves", count(MATCH_MOVES_MAX), "a few hundred", "further ones are refused"),
         ("Its log", bytes(MATCH_LOG_BYTES_MAX), "200 bytes per move", "further moves are refused"),
         ("External id of a player", bytes(EXTERNAL_ID_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),

@@ -19,8 +19,9 @@ use crate::erasures;
 use crate::ids::{GameId, RequestId};
 use crate::levels::DEFAULTS_LEVEL;
 use crate::limits::{
-    MATCH_ID_BYTES_MAX, MATCH_LOG_BYTES_MAX, MATCH_MOVES_MAX, MATCH_TEXT_BYTES_MAX,
-    MATCH_VALUE_BYTES_MAX, MATCHES_MAX, RESULT_BYTES_MAX, SEATS_MAX, STEP_RESULT_BYTES_MAX,
+    MATCH_ID_BYTES_MAX, MATCH_LOG_BYTES_MAX, MATCH_MOVES_MAX, MATCH_SEAT_TEXTS_BYTES_MAX,
+    MATCH_SEATS_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX, RESULT_BYTES_MAX,
+    STEP_RESULT_BYTES_MAX,
 };
 use crate::packs::PacksView;
 use crate::records::{self, Counter};
@@ -97,7 +98,7 @@ impl CommandHandler for CreateMatch {
         check_size(Some(&self.id), MATCH_ID_BYTES_MAX)?;
         check_size(self.setup_data.as_deref(), MATCH_VALUE_BYTES_MAX)?;
         self.state.check()?;
-        if !(1..=SEATS_MAX).contains(&self.seats.into()) {
+        if !(1..=MATCH_SEATS_MAX).contains(&self.seats) {
             return Err(MatchRejection::TooLarge.into());
         }
         if matches.count() >= MATCHES_MAX {
@@ -206,7 +207,7 @@ pub enum MatchChange {
     /// Passes a message, as JSON, to the match's sockets. The match does not keep it.
     Chat(SeatProof, Arc<str>),
     /// Sets the seats that have a socket on the proposing process, as bits.
-    Connected(u8),
+    Connected(u128),
     /// Removes the match for an operator, and asks the nodes to scrub their files.
     Remove,
 }
@@ -223,10 +224,13 @@ impl Match {
             .chain(data)
             .try_for_each(|it| check_size(Some(it), MATCH_TEXT_BYTES_MAX))?;
         self.revision = self.revision.wrapping_add(1);
-        let seat = self.seats.get_mut(usize::from(seat)).ok_or(MatchRejection::SeatUnknown)?;
+        let at = usize::from(seat);
+        let seat = self.seats.get_mut(at).ok_or(MatchRejection::SeatUnknown)?;
         seat.name = name.or(seat.name.as_ref()).cloned();
         seat.data = data.or(seat.data.as_ref()).cloned();
-        Ok(seat)
+        let texts = self.seats.iter().flat_map(|it| [&it.name, &it.data]).flatten();
+        let fit = texts.map(|it| it.len()).sum::<usize>() <= MATCH_SEAT_TEXTS_BYTES_MAX;
+        self.seats.get_mut(at).filter(|_| fit).ok_or(MatchRejection::TooLarge)
     }
 
     fn find_seat(&self, is_wanted: impl Fn(&MatchSeat) -> bool) -> Option<u8> {
@@ -241,7 +245,7 @@ impl Match {
         seat.name.is_none().then_some(wanted).ok_or(MatchRejection::SeatTaken)
     }
 
-    fn set_connected(&mut self, machine: &Machine, by: RequestId, seats: u8) {
+    fn set_connected(&mut self, machine: &Machine, by: RequestId, seats: u128) {
         self.presence.retain(|it| it.node != by.node && it.is_live(machine));
         if seats != 0 {
             self.presence.push(Presence { node: by.node, incarnation: by.incarnation, seats });

@@ -85,7 +85,7 @@ pub struct MatchSeat {
 struct Presence {
     node: NodeId,
     incarnation: Incarnation,
-    seats: u8,
+    seats: u128,
 }
 
 impl Presence {
@@ -162,7 +162,7 @@ impl Match {
     }
 
     /// Returns the seats that a node's live process has announced sockets for, as bits.
-    pub fn connected_on(&self, machine: &Machine, node: NodeId) -> u8 {
+    pub fn connected_on(&self, machine: &Machine, node: NodeId) -> u128 {
         let own = self.presence.iter().find(|it| it.node == node && it.is_live(machine));
         own.map_or(0, |it| it.seats)
     }

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::limits::{
-    MATCH_ID_BYTES_MAX, MATCH_MOVES_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX,
+    MATCH_ID_BYTES_MAX, MATCH_MOVES_MAX, MATCH_SEAT_TEXTS_BYTES_MAX, MATCH_SEATS_MAX,
+    MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX,
 };
 use serverv2_machine::{
     Blob, ChangeMatch, Command, CreateMatch, Credential, DedupFloor, Entry, GameId, Incarnation,
@@ -189,6 +190,22 @@ fn leaving_and_expiry_are_counted_for_the_next_scrub() {
         goldenscript::generate(&mut world, &format!("{commands}\n---\n")).unwrap();
         assert_eq!(MatchesView::new(&world.records).deletions(), deletions, "{commands}");
     }
+}
+
+#[test]
+fn seats_of_the_largest_match_share_a_limit_on_their_texts() {
+    let mut world = world_with_match();
+    let mut script = format!("match create b seats={MATCH_SEATS_MAX}\n");
+    let fitting = MATCH_SEAT_TEXTS_BYTES_MAX / MATCH_TEXT_BYTES_MAX;
+    for seat in (0..MATCH_SEATS_MAX).rev().take(fitting + 1) {
+        writeln!(script, "match join b p{seat:03} {seat} repeat={}", MATCH_TEXT_BYTES_MAX / 4)
+            .unwrap();
+    }
+    writeln!(script, "match connected b {}\n---", 1_u128 << (MATCH_SEATS_MAX - 1)).unwrap();
+    goldenscript::generate(&mut world, &script).unwrap();
+    let row = MatchesView::new(&world.records).get(MatchKey::new(&game(), "b")).unwrap();
+    assert_eq!(row.seats.iter().filter(|it| it.name.is_some()).count(), fitting);
+    assert!(row.connected(&world.machine).ends_with(&[None, Some(true)]));
 }
 
 #[test]

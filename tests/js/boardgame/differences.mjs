@@ -38,10 +38,10 @@ export const DIFFERENCES = {
     manual: /`\/games`/,
     lobby: (answer, { path }) => void (path === '' && answer.body.sort()),
   },
-  'a match has at most 8 seats': {
-    manual: /\b(8|eight) (seats|players)|seats \| 8/,
+  'a match has at most 100 seats': {
+    manual: /\b100 seats/,
     lobby(answer, { body }) {
-      if (body?.numPlayers > 8) Object.assign(answer, { status: 400, type: 'text/plain', body: undefined })
+      if (body?.numPlayers > 100) Object.assign(answer, { status: 400, type: 'text/plain', body: undefined })
     },
   },
   'in 0.39 too, a match that sync creates has seats and an initialState': {

@@ -100,12 +100,14 @@ test('a backup has a match with its seats, state and log', async t => {
   await until('the next move', () => logOf(restored).join() === 'before,after')
 })
 
-test('a move that runs out of time is refused, and the log names the faster engine', async () => {
+test('a move that runs out of its five seconds is refused, and the log names the faster engine', async () => {
   const [seat] = await site.seats(urls[0], 'probe')
   const ann = await open(0, seat, 'probe')
+  const began = performance.now()
   ann.moves.hang()
   await until('the refusal', () => ann.heard.sync.length > 1)
-  await until('the advice', () => cluster.nodes[0].log.includes('--engine node-26'))
+  assert.ok(performance.now() - began > 4_000)
+  await until('the advice', () => cluster.nodes[0].log.includes('set NODEJS_PATHS'))
 })
 
 test('a refused move runs once', async () => {

@@ -19,7 +19,7 @@ export async function lobby(pair) {
   await call('/unknown/create', {})
   const creations = [{}, { numPlayers: '3' }, { numPlayers: 1 }, { numPlayers: 5 }, { numPlayers: 0 }, { numPlayers: 'x' }, { numPlayers: null }]
   for (const body of [...creations, { unlisted: true }, { setupData: { isBad: true } }, { setupData: null }, 'numPlayers=4']) await call('/market/create', body)
-  await call('/default/create', { numPlayers: 9, unlisted: true })
+  for (const numPlayers of [100, 101]) await call('/default/create', { numPlayers, unlisted: true })
   await call('/default/create', { numPlayers: 8 })
 
   const id = idOf(await call('/market/create', { numPlayers: 3, setupData: { text: TEXT } }))

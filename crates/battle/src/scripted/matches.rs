@@ -1,9 +1,10 @@
 //! Runs the matches of a boardgame.io game: each call gets a stored state, and no call depends on another.
 //!
-//! A state is stored as compressed JSON. The log has a line for each move with entries: the mover's seat as a digit, the
-//! entries as the mover sees them, and, after a tab, as the others do if that differs.
+//! A state is stored as compressed JSON. The log has a line for each move with entries: the mover's seat, the entries as
+//! the mover sees them, and as the others do if that differs. Tabs separate these.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -15,6 +16,9 @@ use serverv2_rules::{RulesContext, RulesError, result_codec};
 
 use super::ScriptedEngine;
 use crate::rules_log::{self, RulesLog};
+
+/// CPU time of one call. These games were written for a server without a limit.
+pub const MATCH_CALL_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// A seat, or `None` for a spectator.
 pub type MatchViewer = Option<u8>;
@@ -119,8 +123,8 @@ impl Answer {
             |all: &[Box<RawValue>]| all.iter().map(|it| it.get()).collect::<Vec<_>>().join(",");
         match &self.redacted {
             _ if self.log.is_empty() => String::new(),
-            Some(redacted) => format!("{seat}{}\t{}\n", joined(&self.log), joined(redacted)),
-            None => format!("{seat}{}\n", joined(&self.log)),
+            Some(redacted) => format!("{seat}\t{}\t{}\n", joined(&self.log), joined(redacted)),
+            None => format!("{seat}\t{}\n", joined(&self.log)),
         }
     }
 }
@@ -136,7 +140,7 @@ fn decode(state: &[u8]) -> Result<Box<RawValue>, MatchFailure> {
 /// Returns the entries in these lines of a log that a viewer gets, as a JSON array.
 pub fn log_for(lines: &str, viewer: MatchViewer) -> String {
     let entries = lines.lines().filter_map(|line| {
-        let (seat, entries) = line.split_at_checked(1)?;
+        let (seat, entries) = line.split_once('\t')?;
         let (own, others) = entries.split_once('\t').unwrap_or((entries, entries));
         Some(if viewer.is_some() && seat.parse::<u8>().ok() == viewer { own } else { others })
     });
@@ -188,7 +192,8 @@ impl ScriptedEngine {
         let context =
             RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
         let log = RulesLog::of(self.bundle());
-        let handle = self.pool.battle_handle().muted(rules_log::is_muted());
+        let mut handle = self.pool.battle_handle().muted(rules_log::is_muted());
+        handle.set_time_limit(MATCH_CALL_TIME_MAX);
         match handle.serve::<Answer>(call, matches!(call, Call::Start { .. }), &context) {
             Ok((mut answer, output)) => {
                 log.output(name, output);
@@ -200,7 +205,7 @@ impl ScriptedEngine {
                 }
                 log.failure(name, &error);
                 if matches!(error, RulesError::TimedOut(_)) && self.bundle().nodejs.is_none() {
-                    log_limited!(warn, ""; game = log.game, "a game is too slow for the built-in interpreter; use the flag --engine node-26");
+                    log_limited!(warn, ""; game = log.game, "a game is too slow for the built-in interpreter; set NODEJS_PATHS on every node, and deploy it again");
                 }
                 let is_lost = matches!(error, RulesError::RunnerLost(_));
                 Err(if is_lost { MatchFailure::Unavailable } else { failed() })
@@ -219,11 +224,11 @@ mod tests {
         let lines = [
             line(0, r#"{"log":[1,2]}"#),
             line(0, r#"{"log":[]}"#),
-            line(1, r#"{"log":["a\tb"],"redacted":[null]}"#),
+            line(11, r#"{"log":["a\tb"],"redacted":[null]}"#),
         ]
         .concat();
-        assert_eq!(log_for(&lines, Some(1)), r#"[1,2,"a\tb"]"#);
-        assert_eq!([Some(0), None].map(|it| log_for(&lines, it)), ["[1,2,null]"; 2]);
+        assert_eq!(log_for(&lines, Some(11)), r#"[1,2,"a\tb"]"#);
+        assert_eq!([Some(1), None].map(|it| log_for(&lines, it)), ["[1,2,null]"; 2]);
         assert_eq!(log_for("", None), "[]");
     }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serverv2_machine::limits::{
-    MATCH_ID_BYTES_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, SEATS_MAX,
+    MATCH_ID_BYTES_MAX, MATCH_SEATS_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX,
 };
 use serverv2_machine::{
     ChangeMatch, CreateMatch, Credential, GameId, InMatch, KeyScope, MatchChange, MatchKey,
@@ -22,6 +22,8 @@ use crate::{Service, millis};
 pub const LISTED_MAX: usize = 1_000;
 /// Size of the players' and sites' texts at which a listing leaves out the older matches.
 const LISTED_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Maximum size of a seat in a listing, without its texts.
+const LISTED_SEAT_BYTES: usize = 48;
 /// Number of matches that a listing reads at a time, during which no entry is applied.
 const READ_AT_ONCE: usize = 25;
 /// Time for which an idle match is kept, unless its game says otherwise.
@@ -75,7 +77,7 @@ fn number(nonce: &[u8; 32]) -> u64 {
     u64::from_be_bytes(std::array::from_fn(|at| nonce[at]))
 }
 
-/// Returns the size of a match's texts as JSON, which has six bytes for a control character in a name.
+/// Returns the size of a match's seats and texts as JSON, which has six bytes for a control character in a name.
 fn text_bytes(MatchInfo { row, setup_data, .. }: &MatchInfo) -> usize {
     let names = row.seats.iter().filter_map(|it| it.name.as_deref());
     let escapes = names.flat_map(str::bytes).map(|byte| match byte {
@@ -85,6 +87,7 @@ fn text_bytes(MatchInfo { row, setup_data, .. }: &MatchInfo) -> usize {
     });
     let texts = row.seats.iter().flat_map(|it| [&it.name, &it.data]).chain([&row.gameover]);
     texts.flatten().map(|it| it.len()).chain(escapes).sum::<usize>()
+        + LISTED_SEAT_BYTES * row.seats.len()
         + setup_data.as_ref().map_or(0, String::len)
 }
 
@@ -153,9 +156,9 @@ impl Service {
 
     /// Runs the game's `setup`. The command has no id yet.
     async fn first_state(&self, new: &NewMatch, serial: u64) -> Result<CreateMatch, MatchError> {
-        let seats = u8::try_from(new.seats).ok().filter(|_| (1..=SEATS_MAX).contains(&new.seats));
+        let seats = u8::try_from(new.seats).ok().filter(|it| (1..=MATCH_SEATS_MAX).contains(it));
         let Some(seats) = seats else {
-            return Err(MatchError::Refused(format!("a match has 1 to {SEATS_MAX} players")));
+            return Err(MatchError::Refused(format!("a match has 1 to {MATCH_SEATS_MAX} players")));
         };
         if new.setup_data.as_ref().is_some_and(|it| it.len() > MATCH_VALUE_BYTES_MAX) {
             let kib = MATCH_VALUE_BYTES_MAX >> 10;

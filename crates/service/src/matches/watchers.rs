@@ -227,7 +227,7 @@ impl OpenMatch {
     }
 
     /// Shows changes of the seats, and returns those that have a socket here, as bits.
-    fn show_players(&self, info: &MatchInfo) -> u8 {
+    fn show_players(&self, info: &MatchInfo) -> u128 {
         let (players, mut event, mut seats) =
             ((info.row.revision, info.connected.clone()), None, 0);
         for watcher in self.watchers.lock().values_mut().filter(|it| it.shown.is_some()) {
