@@ -9,7 +9,7 @@ import { boardCalls } from './board.js'
 import { checkGame, stylesOf } from './check.js'
 import { partOf } from './log.js'
 import { Engine, playersOf, positionOf, Refusal } from './match.js'
-import { tolerateLosses } from './pack.js'
+import { keepInstances } from './pack.js'
 
 /** @typedef {number | null} Viewer A seat, or a spectator. */
 /** @typedef {{ type: string, name?: string, args?: string, stateID: number }} Sent A client's action. `args` is JSON. */
@@ -34,8 +34,10 @@ export function toMatchRules(game, { minor, spectators }) {
   /** @type {Set<string>} */
   const warned = new Set()
   const warnOnce = (/** @type {string} */ text) => warned.has(text) || warned.size >= WARNINGS_MAX || (warned.add(text), console.warn(text))
-  // A client only ever gets JSON, so most games that have such values never call them.
-  tolerateLosses(text => warnOnce(`the state is stored as JSON, and so loses methods and functions: ${text}`))
+  // classes.js has made the list. A class that a later call defines is not the same in each process.
+  const classes = Reflect.get(globalThis, 'serverv2Classes') ?? []
+  Reflect.set(globalThis, 'serverv2Classes', { push() {} })
+  keepInstances(classes, text => warnOnce(`the stored state loses functions, and the methods of a class in a function: ${text}`))
 
   /** Returns the position that a spectator may see, if any. @param {Match} match @param {(playerID: string) => string} seen @param {FindSecret} findSecret */
   function guarded(match, seen, findSecret) {

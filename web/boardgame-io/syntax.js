@@ -30,9 +30,8 @@ export const contains = (outer, node) => outer.file === node.file && outer.start
 /** Returns a node and all below it. @param {Node} node @returns {Node[]} */
 export const within = node => node.file.nodes.filter((/** @type {Node} */ it) => contains(node, it))
 
-/** @param {(text: string, options: object) => any} parse @param {string} path @returns {File} */
-export function parseFile(parse, path) {
-  const text = path.endsWith('.json') ? `module.exports = ${readText(path)}` : readText(path)
+/** @param {(text: string, options: object) => any} parse @param {string} path @param {string} [text] @returns {File} */
+export function parseFile(parse, path, text = `${path.endsWith('.json') ? 'module.exports = ' : ''}${readText(path)}`) {
   const plugins = ['decorators-legacy', ...(/\.[cm]?ts$/.test(path) ? [] : ['jsx']), ...(/\.[cm]?tsx?$/.test(path) ? ['typescript'] : [])]
   /** @type {File} */
   const file = { path, text, program: undefined, nodes: [] }

@@ -119,12 +119,36 @@ test('the state and the answer do not grow with the moves, also with undo', asyn
   assert.ok(sizes.at(-1) < 1.05 * sizes[30], String([sizes[30], sizes.at(-1)]))
 })
 
-test('instances and functions in G become data, with a warning', async () => {
-  const game = `class Card { rank = 7; beats() {} }
-    export default { setup: () => ({ card: new Card(), score() {} }), moves: { raise({ G }) { G.card.rank++ } } }`
+test('instances in G keep their classes and their identity, also in another process', async () => {
+  const game = `class Card { rank = 7; get value() { return 2 * this.rank } toJSON() { return \`rank \${this.rank}\` } }
+    class Ace extends Card {}
+    class Deck extends Array { get top() { return this.at(-1) } }
+    function Old() { this.size = NaN }
+    Old.prototype.has = function () { return Number.isNaN(this.size) }
+    class Hand { cards = new Map([[1, new Ace()]]); seen = new Set([undefined]); deck = Deck.of(new Card(), this.cards.get(1)) }
+    export default { setup: () => ({ hand: new Hand(), old: new Old() }), moves: { raise({ G }) {
+      const { cards, seen, deck } = G.hand
+      cards.get(1).rank++
+      G.facts = [deck.top.value, deck[0].value, deck.top instanceof Ace, seen.has(undefined), G.old.has()]
+    } } }`
   const { packs, warnings } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
-  assert.match(String(warnings), /^server.js:3: .*"card" is an instance of Card$/)
-  assert.deepEqual((await (await localMatch(packs[0])).send(0, 'MAKE_MOVE', 'raise')).views[0].G, { card: { rank: 8 } })
+  const [first, second] = [await localMatch(packs[0]), await localMatch(packs[0])]
+  await first.send(0, 'MAKE_MOVE', 'raise')
+  second.state = first.state
+  const { G } = (await second.send(0, 'MAKE_MOVE', 'raise')).views[0]
+  assert.deepEqual([G.facts, G.hand.deck, warnings], [[18, 14, true, true, true], ['rank 7', 'rank 9'], []])
+})
+
+test('G loses functions with a warning, but a move fails if it would lose a getter', async () => {
+  const game = `export default { setup: () => ({ rank: 7, score() {} }), moves: {
+    raise({ G }) { G.rank++ },
+    hold({ G }) { G.card = new (class extends class { get value() { return 1 } } {})() },
+  } }`
+  const { packs, warnings } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
+  assert.match(String(warnings), /^server.js:3: .*"score" is a function$/)
+  const match = await localMatch(packs[0])
+  assert.deepEqual((await match.send(0, 'MAKE_MOVE', 'raise')).views[0].G, { rank: 8 })
+  await assert.rejects(match.send(0, 'MAKE_MOVE', 'hold'), /plain data, but "card"/)
 })
 
 test("a stranger's setupData cannot change the objects of other matches", async () => {
