@@ -136,7 +136,7 @@ class Reader {
   /** Whether the board picks an event by a computed name, or hands `events` to code in which no call is found. */
   get isOpaque() {
     const has = (/** @type {string} */ pattern) => usesOf(this.files, pattern).length > 0
-    const isHandedOn = () => has(String.raw`(?:=\{|\w\(|\.\.\.)\s*(?:this\.)?(?:props\.)?events\s*[,)}]`)
+    const isHandedOn = () => has(String.raw`(?:=\{|(?<!\bstringif|\bconsole\.\w*)\w\(|\.\.\.)\s*(?:this\.)?(?:props\.)?events\s*[,)}]`)
     const isUnused = ![...Object.keys(this.calls), ...this.unclear].some(action => action.startsWith('events.'))
     return has(String.raw`${this.events}(?:\?\.)?\[(?!["'])[^\]\n]+\](?:\?\.)?\(`) || (isUnused && isHandedOn())
   }

@@ -11,6 +11,7 @@ import { parseEnv } from 'node:util'
 import { variableAdviceFor } from './advice.js'
 import { commonOptions, OWN_DIR, ownFilesOf, rulesOptions } from './bundler.js'
 import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
+import { withListedClasses } from './classes.js'
 import { inspectRules, replace, writeRules } from './output.js'
 import { findPackage, importPackage, readText } from './project.js'
 import { importsOf, readServerFile } from './server-file.js'
@@ -31,7 +32,7 @@ const SOURCE_BYTES_MAX = 256 << 10
 const SOURCES_MAX = 5_000
 /** A package with such a name has its front end beside it. */
 const BACKEND = /(server|backend|api)$/i
-const SEATS_MAX = 8
+const SEATS_MAX = 100
 const SECONDS = { m: 60, h: 3_600, d: 86_400 }
 
 /** Returns the directory of the nearest package.json. @param {string} dir @returns {string | undefined} */
@@ -76,8 +77,15 @@ function namedGame(argument) {
   return { path: resolve(file), text: `import * as all from ${JSON.stringify(resolve(file))}; export default ${game}`, place: argument }
 }
 
-/** Returns what the flags set in the section `boardgame`. @param {Options} options */
-function settingsOf({ keep, 'match-ids': ids }) {
+/** Checks the flags, and returns what they set in the section `boardgame`. @param {Options} options */
+function settingsOf({ keep, 'match-ids': ids, engine, origin = [], sources = [] }) {
+  if (engine !== undefined && !/^(quickjs|node-\d+)$/.test(engine))
+    throw new Error(`--engine ${engine}: write quickjs, or one such as node-26`)
+  for (const it of origin) {
+    if (!/^(\*|null|[a-z][a-z\d+.-]*:\/\/[^/\s*A-Z]+)$/.test(it)) throw new Error(`--origin ${it}: write it as https://game.example, or *`)
+  }
+  for (const dir of sources)
+    if (!existsSync(dir) || !statSync(dir).isDirectory()) throw new Error(`--sources ${dir}: there is no such directory`)
   const [, count, unit] = /^([1-9]\d{0,3})([mhd])$/.exec(keep ?? '') ?? []
   if (keep !== undefined && !count) throw new Error(`--keep ${keep}: write a number with m, h or d, as in 30d`)
   const [, alphabet, length] = /^([\w-]{2,64}):([1-9]|[1-5]\d|6[0-4])$/.exec(ids ?? '') ?? []
@@ -98,7 +106,7 @@ function originsOf(origins) {
 /** Reads a server's file, with the flags in place of what they name. Throws if anything is in the way. @param {string | undefined} path @param {string} root @param {Options} options @param {Observer} observer */
 async function describe(path, root, options, { warn, watch }) {
   /** @type {ServerFile} */
-  let server = { games: [], findings: [], origins: !options.production && /localhost:\d+/ }
+  let server = { games: [], findings: [], effects: [], origins: !options.production && /localhost:\d+/ }
   if (path) {
     const parser = await importPackage('@babel/parser', [OWN_DIR, root], 'reading a server')
     /** @type {Record<string, string | undefined>} */
@@ -116,6 +124,8 @@ async function describe(path, root, options, { warn, watch }) {
     } finally {
       for (const file of values.files.keys()) watch(file)
     }
+    if (options.production && server.apiPort && !process.env.API_SECRET)
+      warn("`apiPort` is ignored, so the lobby is public on the nodes' port. If only your backend may call it, set API_SECRET")
     if (env.API_SECRET && (options.production || !process.env.API_SECRET)) {
       const text = `${process.env.API_SECRET ? 'the environment' : relative('.', stored)} has API_SECRET, but the lobby asks for it only if the nodes have that setting`
       const isError = !process.env.API_SECRET
@@ -156,6 +166,12 @@ const gameModules = ({ path, text }, entry) => ({
   },
 })
 
+/** Returns the values of the variables that the server's file passes to a game. @param {GameSource} source @returns {Record<string, string>} */
+function variablesOf({ text, env = {} }) {
+  const named = [...text.matchAll(/\bprocess\.env\.(?!NODE_ENV\b)(\w+)/g)]
+  return Object.fromEntries(named.map(([whole, name]) => [whole, JSON.stringify(env[name]) ?? 'undefined']))
+}
+
 /** Bundles each game of a source. @param {typeof import('esbuild')} esbuild @param {GameSource} source @param {string} root @param {Options} options @param {Observer} observer */
 async function bundleGames(esbuild, source, root, { spectators }, { warn, watch }) {
   const installed = findPackage('boardgame.io/core', [dirname(source.path)])
@@ -163,6 +179,7 @@ async function bundleGames(esbuild, source, root, { spectators }, { warn, watch 
   const { version } = manifestOf(String(packageOf(dirname(installed))))
   const minor = Number(/^0\.(\d+)\./.exec(version)?.[1])
   if (!(minor >= 39 && minor <= 50)) throw new Error(`boardgame.io ${version} is not supported: install 0.39 to 0.50`)
+  const { parse } = await importPackage('@babel/parser', [OWN_DIR, root], 'the build')
   const games = []
   const outfile = join(root, 'rules.js')
   for (let at = 0, count = 1; at < count; at++) {
@@ -171,7 +188,7 @@ async function bundleGames(esbuild, source, root, { spectators }, { warn, watch 
       const games = [source].flat()
       export default Object.assign(toMatchRules(games[${at}], ${JSON.stringify({ minor, spectators })}), { siblings: () => games.length })`
     const own = { entryPoints: ['match:rules'], plugins: [gameModules(source, entry)], logLevel: /** @type {const} */ ('silent'), outfile }
-    const common = commonOptions([root], undefined, false, own)
+    const common = commonOptions([root], undefined, false, { ...own, define: variablesOf(source) })
     /** @type {BuildResult} */
     const result = await esbuild.build(rulesOptions(common, own, () => false)).catch(({ errors, message }) => {
       const { location, text = message } = errors?.[0] ?? {}
@@ -179,6 +196,10 @@ async function bundleGames(esbuild, source, root, { spectators }, { warn, watch 
       if (file) watch(file)
       throw new Error(`${file ? `${relative('.', file)}:${location.line}` : source.place}: ${text}`)
     })
+    result.outputFiles = result.outputFiles?.map(({ path, text, contents, hash }) => ({
+      ...{ path, contents, hash },
+      text: path === outfile ? withListedClasses(parse, text) : text,
+    }))
     const files = ownFilesOf(result.metafile?.inputs ?? {})
       .map(file => resolve(root, file))
       .filter(file => dirname(file) !== OWN_DIR && existsSync(file))
@@ -264,6 +285,8 @@ export async function buildServers(paths, out, options, observer) {
     for (const source of server.games) games.push(...(await bundleGames(esbuild, source, root, options, observer)))
     if (games.length === 0) throw new Error(`${relative('.', String(path))} has no games`)
     const ruleFiles = games.flatMap(it => it.files)
+    const isInGame = (/** @type {string | undefined} */ file) => ruleFiles.some(it => it === file)
+    for (const { text, files, imported } of server.effects) if (files.some(isInGame) && !isInGame(imported)) warn(text)
     const sources = sourcesIn(options.sources?.map(it => resolve(it)) ?? projectOf(root, ruleFiles), server.site, observer)
     const texts = sources.map(file => readText(file, { fatal: false }))
     const code = texts.map((text, at) => boardCodeOf(text, isRules(sources[at], text, ruleFiles)))

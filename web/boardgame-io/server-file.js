@@ -4,15 +4,17 @@
 /** @import { File, Node } from './syntax.js' */
 /** @import { Evaluator } from './values.js' */
 
-import { bare, bindingOf, changeAt, contains, isCall, isFunction, moduleOf, placeOf, textOf, usesOf, within } from './syntax.js'
+import { bare, bindingOf, changeAt, contains, declarerOf, isCall, isFunction, moduleOf, placeOf, textOf, usesOf, within } from './syntax.js'
 import { Fields, Named, Unknown } from './values.js'
 
-/** @typedef {{ path: string, text: string, place: string }} GameSource A module that exports a game or a list of them, in place of the file `path`. */
+/** @typedef {{ path: string, text: string, place: string, env?: Evaluator['env'] }} GameSource A module that exports a game or a list of them, in place of the file `path`. */
 /** @typedef {{ isError: boolean, text: string, flag?: string }} Finding `flag` settles it. */
+/** @typedef {{ text: string, files: string[], imported?: string }} Effect A statement that runs code of these files of the project, and so may change a game. */
 /**
  * @typedef {object} ServerFile
  * @property {GameSource[]} games
  * @property {Finding[]} findings
+ * @property {Effect[]} effects
  * @property {unknown} [origins]
  * @property {number} [port]
  * @property {number} [apiPort]
@@ -23,6 +25,9 @@ import { Fields, Named, Unknown } from './values.js'
 const SERVER = 'boardgame.io/server.Server()'
 const STATIC = 'koa-static()'
 const LOGIN = /^(authenticate|generate)Credentials$/
+/** The call that starts a server of Koa, Express or Node. */
+const LISTENS = /\(\)\.listen$/
+const DATABASE = /^(\.app\.context)?\.db/
 const DECISION = /^(If|Throw)Statement$|^(Conditional|Logical)Expression$/
 /** Files that are searched for the call of `Server`. */
 const FILES_MAX = 200
@@ -39,9 +44,11 @@ function quote(node) {
   return `\`${text.length > QUOTE_CHARS ? `${text.slice(0, QUOTE_CHARS)}…` : text}\``
 }
 
+/** @param {Node} node @returns {string | undefined} */
+const importOf = node => (node.source ?? (node.callee?.name === 'require' ? node.arguments[0] : undefined))?.value
+
 /** Returns the names of the files and packages that a file imports. @param {File} file @returns {string[]} */
-export const importsOf = ({ nodes }) =>
-  nodes.flatMap(it => (it.source ?? (it.callee?.name === 'require' ? it.arguments[0] : undefined))?.value ?? [])
+export const importsOf = ({ nodes }) => nodes.flatMap(it => importOf(it) ?? [])
 
 /** Follows a variable that never changes to its value's expression. @param {Node} node @returns {Node} */
 function followed(node) {
@@ -51,7 +58,7 @@ function followed(node) {
 
 class Reader {
   /** @type {ServerFile} */
-  result = { games: [], findings: [] }
+  result = { games: [], findings: [], effects: [] }
   /** What has been named as a whole. @type {Node[]} */
   #named = []
 
@@ -128,7 +135,28 @@ class Reader {
       const check = nodes.find(it => LOGIN.test(it.type === 'StringLiteral' ? it.value : it.name))
       if (check) this.#reportLogin(check, `${quote(check)} belongs to a login check`)
     }
+    for (const node of [...files].flatMap(it => it.nodes)) this.#readEffect(node, call.file)
     return this.result
+  }
+
+  /** Notes a statement that imports a file or calls into one only for its effect. @param {Node} node @param {File} server */
+  #readEffect(node, server) {
+    let root = node.type === 'ExpressionStatement' && isCall(bare(node.expression)) ? bare(node.expression) : undefined
+    while (root && root.callee?.name !== 'require' && (root.callee ?? root.object)) root = bare(root.callee ?? root.object)
+    const id = root && bindingOf(root)
+    const declarer = id && declarerOf(id)
+    const own = node.type === 'ImportDeclaration' && node.specifiers.length === 0 ? node : root
+    const name = own && importOf(declarer ? (declarer.init ?? declarer.parent) : own)
+    const first = name && this.values.readImport(name, node.file)
+    if (!first || this.#named.some(it => contains(node, it) || contains(it, node))) return
+    const files = new Set([first])
+    for (const file of files) {
+      if (files.size <= FILES_MAX)
+        for (const found of importsOf(file).flatMap(it => this.values.readImport(it, file) ?? [])) files.add(found)
+    }
+    if (files.has(server)) return
+    const text = `${placeOf(node)}: ${quote(node)} does not run. If it prepares a game, move it into the game's own file`
+    this.result.effects.push({ text, files: [...files].map(it => it.path), imported: declarer ? undefined : first.path })
   }
 
   /** @param {Node} call */
@@ -138,7 +166,7 @@ class Reader {
     const { elements = [list] } = list ? followed(list) : {}
     for (const element of elements.map((/** @type {Node} */ it) => (it?.type === 'SpreadElement' ? it.argument : it))) {
       const text = element && moduleOf(element, call)
-      if (text) this.result.games.push({ path: element.file.path, text, place: placeOf(element) })
+      if (text) this.result.games.push({ path: element.file.path, text, place: placeOf(element), env: this.values.env })
       else
         this.#report(element ?? call, 'cannot tell the games without running the file: pass --game FILE#EXPORT', {
           isError: true,
@@ -174,12 +202,16 @@ class Reader {
     const [before, member] = this.#nameOf(target).split(SERVER)
     const isHandedOn = () => before !== 'console.log' && node.arguments?.some((/** @type {Node} */ it) => isPart(this.#nameOf(it)))
     const isPart = (/** @type {string} */ name) => name.startsWith(SERVER) && /^(\.\w+)*$/.test(name.slice(SERVER.length))
+    if (member === '.run().then' && node.arguments[0]?.params?.length > 0)
+      return this.#report(node, 'whatever this callback adds to the HTTP server is missing')
+    if (member === undefined && LISTENS.test(before))
+      return this.#report(node, `${quote(node)} starts another server, which does not run here. Run its routes in a process of their own`)
     if (member === undefined ? !isHandedOn() : /^\.kill$|^\.run\(\)\.(then|catch|finally)/.test(member)) return
     if (member === '.run') return this.#readRun(node)
-    if (member === '.app.use' && node.arguments?.[0] && this.#readSite(node.arguments[0])) return
+    if (/^\.app(\.use\(\))*\.use$/.test(member ?? '') && node.arguments?.[0] && this.#readSite(node.arguments[0])) return
     this.#named.push(node)
     if (member?.startsWith('.auth')) this.#reportLogin(node, `${quote(node)} belongs to a login check`)
-    else if (member?.startsWith('.db')) this.#report(node, `${quote(node)} does not run. Idle matches expire, as --keep sets`)
+    else if (member?.match(DATABASE)) this.#report(node, `${quote(node)} does not run. Idle matches expire, as --keep sets`)
     else this.#report(node, `${quote(node)} does not run. Any route or login check in it is missing`)
   }
 
@@ -195,9 +227,20 @@ class Reader {
     this.#readIds(lobby.get('uuid'))
   }
 
-  /** Returns whether a middleware only serves files. @param {Node} node */
+  /** Returns whether a middleware or a second app only serves files. @param {Node} node @returns {boolean} */
+  #readMounted(node) {
+    const app = this.values.attempt(node)
+    if (app?.name !== 'koa()') return this.#readSite(node)
+    const isUse = (/** @type {Node} */ it) => isCall(it) && it.callee.object && this.values.attempt(it.callee.object)?.call === app.call
+    const uses = /** @type {Node[]} */ (app.call.file.nodes.filter(isUse))
+    return uses.length > 0 && uses.map(it => it.arguments[0] && this.#readSite(it.arguments[0])).every(Boolean)
+  }
+
+  /** Returns whether a middleware only serves files. @param {Node} node @returns {boolean} */
   #readSite(node) {
     const { name, call } = this.values.attempt(node) ?? {}
+    if (name === 'koa-mount()' && (call.arguments.length === 1 || this.values.attempt(call.arguments[0]) === '/'))
+      return this.#readMounted(call.arguments.at(-1))
     if (name !== STATIC) {
       const parts = isFunction(bare(node)) ? within(node) : []
       // The usual fallback to index.html.
@@ -212,6 +255,8 @@ class Reader {
     }
     if (this.result.site) return false
     const dir = this.#setting(call.arguments[0], 'site', it => typeof it === 'string')
+    if (call.arguments[1] && /\b(index|extensions|hidden)\b/.test(textOf(call.arguments[1])))
+      this.#report(call.arguments[1], "the site's options are ignored")
     if (dir !== undefined) this.result.site = { dir, place: placeOf(node) }
     return true
   }

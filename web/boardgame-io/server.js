@@ -63,5 +63,5 @@ while (options.watch) {
   const built = await build()
   const [now, before] = [built ?? first, first].map(({ packs, port, apiPort }) => JSON.stringify([packs, port, apiPort]))
   if (now !== before) console.warn('warning: the games or the ports have changed: start this command again')
-  else console.warn(built ? `built ${built.games.join(', ')}` : 'new matches keep the earlier rules')
+  else console.warn(built ? `built ${built.games.join(', ')} for new matches` : 'new matches keep the earlier rules')
 }

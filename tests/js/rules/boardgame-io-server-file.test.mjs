@@ -77,10 +77,42 @@ test('whatever does not run is named with its line', async () => {
     setInterval(() => server.db.wipe('x'))
     server.app.use((ctx, next) => (ctx.user ? serve('.')({ path: 'index.html' }) : next()))
     server.app.use(serve('missing'))
+    server.app.context.db.listMatches()
+    require('express')().use(routes).listen(9000)
     server.run(portOf())`)
-  const expected = [/^server.js:3: `db` is ignored/, /:4: .*--match-ids/, /:5: `server.router.get\('\/health'/, /:6: `server.app.use\(guard\)` .* login check/, /:7: `addRoutes/, /:8: .*--keep/, /:9: .* login check/, /:11: .*--port$/, /:10: .*missing/]
+  const expected = [/^server.js:3: `db` is ignored/, /:4: .*--match-ids/, /:5: `server.router.get\('\/health'/, /:6: `server.app.use\(guard\)` .* login check/, /:7: `addRoutes/, /:8: .*--keep/, /:9: .* login check/, /:11: .*--keep/, /:12: .*another server/, /:13: .*--port$/, /:10: .*missing/]
   assert.equal(warnings.length, expected.length, warnings.join('\n'))
   for (const [at, pattern] of expected.entries()) assert.match(warnings[at], pattern)
+})
+
+test('a game gets the variables that the file passes to it, and what else may prepare it is named', async () => {
+  const files = {
+    '.env': 'SITE_SEATS=3',
+    'cards.js': 'export const cards = []; export const load = () => cards.push(1)',
+    'expansion.js': "import { cards } from './cards.js'; cards.push(2)",
+    'monitor.js': 'export function start() {}',
+    'game.js': "import { cards } from './cards.js'; export default { setup: () => ({ cards }), moves: { wait() {} } }",
+  }
+  const { sections, warnings } = await read(`import 'dotenv/config'; import './cards.js'; import './monitor.js'
+    import './expansion.js'
+    import { load } from './cards.js'; import { start } from './monitor.js'
+    await load(); start()
+    Server({ games: [{ ...game, maxPlayers: Number(process.env.SITE_SEATS || 5) }] }).run(1)
+      .then(({ appServer }) => chat(appServer))`, files)
+  assert.deepEqual([sections[0].maxPlayers, warnings.map(it => it.split(' ')[0]).sort()], [3, ['server.js:3:', 'server.js:5:', 'server.js:6:']])
+})
+
+test('a site is found behind koa-mount and in a chain', async () => {
+  for (const [use, count] of [
+    ["use(mount('/', serve('build')))", 0],
+    ["use(mount(front)); front.use(serve('build'))", 0],
+    ["use(mount('/', front)); front.use(serve('build')); front.use(guard)", 1],
+    ["use(compress()).use(serve('build'))", 1],
+  ]) {
+    const head = "import mount from 'koa-mount'; import Koa from 'koa'; const front = new Koa(), server = Server({ games: [game] })"
+    const { sections, warnings } = await read(`${head}; server.app.${use}`, { 'build/index.html': '' })
+    assert.deepEqual([sections[0].site, warnings.length], [true, count], use)
+  }
 })
 
 test('a login check, or options that may hold one, stop the build unless a flag accepts the loss', async () => {
@@ -119,5 +151,8 @@ test('mistakes are errors with their place', async () => {
     [{ 'server.js': SERVER.replace('[game]', '[game, game]') }, /the name count is also/],
     [{ 'server.js': `${HEAD}Server({ games: [game] }).app.use(serve('build'))` }, /server.js:2: .*build is missing/, { production: true }],
     [{}, /--keep 30: /, { keep: '30' }],
+    [{}, /--engine node: /, { engine: 'node' }],
+    [{}, /--origin https:\S+: /, { origin: ['https://a.example/'] }],
+    [{}, /--sources nowhere: /, { sources: ['nowhere'] }],
   ]) await assert.rejects(buildSite(site({ 'server.js': SERVER, ...files }), options), pattern)
 })
