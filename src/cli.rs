@@ -347,6 +347,8 @@ fn dev(flags: &ArgMatches) -> ExitCode {
     if let Some(site) = &site {
         let lobby = api_port.map(|it| format!(", with the lobby also on port {it}"));
         output::print(&format!("serving {}{}", site.games, lobby.unwrap_or_default()));
+        let dir = settings.data_dir.display();
+        output::print(&format!("matches outlast a restart: to start without them, delete {dir}"));
     }
     if nodes > 1 {
         let front = site.as_ref().map(|_| dev_cluster::Front { port: settings.port, api_port });

@@ -6,7 +6,7 @@ use serverv2_gateway::socketio::admission::CONNECT_ATTEMPTS_MAX;
 use serverv2_gateway::socketio::arguments::EVENT_BYTES_MAX;
 use serverv2_gateway::socketio::heartbeat::SILENCE_TIMEOUT;
 use serverv2_gateway::socketio::inbox::{
-    BYTES_PER_TOKEN, INBOX_BYTES_MAX, INBOX_MAX, UNHANDLED_PER_TOKEN,
+    BYTES_PER_TOKEN, INBOX_BYTES_MAX, INBOX_MAX, UNHANDLED_PER_TOKEN, VISITOR_FACTOR,
 };
 use serverv2_gateway::socketio::interceptor::UPGRADE_TIMEOUT;
 use serverv2_gateway::socketio::{CONNECT_TIMEOUT, UNSENT_BYTES_MAX, UNSENT_MESSAGES_MAX};
@@ -64,6 +64,7 @@ pub(super) fn rows() -> Vec<LimitRow> {
             "a `pong` each 5 s",
             "the client is disconnected if it sends too many for too long"),
         ("Events queued behind an earlier one", count(INBOX_MAX), "six", "the client is disconnected"),
+        ("A boardgame.io client's queue and rate of events, in those of a player", count(VISITOR_FACTOR), "60 a second while drawing", "events wait, until the queue is full"),
         ("Size of the events behind which another is queued", bytes(INBOX_BYTES_MAX), "under 1 KB", "the client is disconnected"),
         ("Size of the packets queued for one client, without the largest", bytes(UNSENT_BYTES_MAX), "a view or two", "the client is disconnected"),
         ("Packets queued for one client", count(UNSENT_MESSAGES_MAX), "about ten per turn", "the client is disconnected"),

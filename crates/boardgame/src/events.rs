@@ -9,8 +9,8 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use serverv2_gateway::socketio::visitors::{Events, Visitor};
 use serverv2_service::matches::{
-    Claim, MatchAction, MatchBody, MatchError, MatchEvent, MatchId, MatchSocket, MatchWatch,
-    NewMatch,
+    Claim, MatchAction, MatchBody, MatchError, MatchEvent, MatchId, MatchInfo, MatchSocket,
+    MatchWatch, NewMatch,
 };
 use serverv2_service::sockets::DisconnectReason;
 use sha2::{Digest as _, Sha256};
@@ -104,6 +104,9 @@ impl Client {
             let claim = seat.map(|seat| Claim { seat, credentials: credentials.string() });
             service.watch_match(game.key(&id), claim, is_trusted, socket.clone())
         };
+        if self.all.is_dev {
+            self.remove_outdated(game, &id).await;
+        }
         let mut watched = watch(player.seat()).await;
         if matches!(watched, Err(MatchError::Unknown)) {
             if !self.all.may_create(self.visitor.address) {
@@ -119,6 +122,18 @@ impl Client {
         }
         self.watched = Some((socket, watched?));
         Ok(())
+    }
+
+    /// Removes a match that a `sync` has created under earlier rules. A site without a lobby always names the same match, so
+    /// its author would never see an edit.
+    async fn remove_outdated(&self, game: &Game, id: &str) {
+        let (service, key) = (&self.all.service, game.key(id));
+        if let Ok(MatchInfo { row, setup_data: None, .. }) = service.find_match(key).await
+            && (row.is_unlisted && row.is_open() && row.pack != game.pack)
+        {
+            // After a failure, the next `sync` tries again.
+            let _ = service.remove_match(key).await;
+        }
     }
 
     async fn update(

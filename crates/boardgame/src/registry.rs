@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use serverv2_config::{AuthSettings, Settings};
+use serverv2_config::{AuthSettings, Mode, Settings};
 use serverv2_gateway::socketio::Gateway;
 use serverv2_gateway::socketio::visitors::{Events, Visitor, VisitorTask};
 use serverv2_gateway::sockets::rate_limiter::RateSubject;
@@ -31,6 +31,7 @@ pub struct Boardgames {
     pub(crate) service: Arc<Service>,
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) auth: AuthSettings,
+    pub(crate) is_dev: bool,
     task: VisitorTask,
     /// The games from which `known` was made. Locked while they are read again.
     deployed: tokio::sync::Mutex<Vec<MatchGame>>,
@@ -51,11 +52,12 @@ impl Boardgames {
                 None => Box::pin(async {}),
             });
             let (deployed, known) = Default::default();
-            Self { service, gateway, auth: settings.auth.clone(), task, deployed, known }
+            let (auth, is_dev) = (settings.auth.clone(), settings.mode == Mode::Dev);
+            Self { service, gateway, auth, is_dev, task, deployed, known }
         })
     }
 
-    /// Returns the pack whose assets are the site. Of several, it is the first game's.
+    /// Returns the pack whose assets are the site. A retired game's gives way to another.
     pub async fn site(self: &Arc<Self>) -> Option<PackRef> {
         self.games().await.iter().find(|it| it.has_site).map(|it| it.pack.clone())
     }

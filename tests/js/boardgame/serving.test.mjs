@@ -19,7 +19,7 @@ before(async () => {
   const files = writeFiles({ 'index.html': PAGE, 'main.js': 'start()', 'hilfe/würfel/index.html': 'help' })
   const { PACKS_DIR } = await site.settings('--site', files)
   pack = join(PACKS_DIR, readdirSync(PACKS_DIR)[0])
-  server = await startServer({ ...PATIENT, CONSOLE_BIND: '127.0.0.1:0', SOCKET_EVENTS_PER_SECOND: '20', SOCKET_EVENTS_BURST: '2' })
+  server = await startServer({ ...PATIENT, CONSOLE_BIND: '127.0.0.1:0', SOCKET_EVENTS_PER_SECOND: '20', SOCKET_EVENTS_BURST: '1' })
 })
 afterEach(() => site.stop())
 after(() => server?.stop())
@@ -114,11 +114,11 @@ test('a fast client is slowed down and loses no move, and a flood loses its tran
   const move = at => `42/count,["update",{"type":"MAKE_MOVE","payload":{"type":"add","args":[1]}},${at},"fast","${at % 2}"]`
   socket.send('42/count,["sync","fast",null,null,2]')
   const began = performance.now()
-  for (let at = 0; at < 12; at++) socket.send(move(at))
-  await hears('42/count,["update","fast",{"G":{"sum":12}')
-  assert.ok(performance.now() - began > 450)
+  for (let at = 0; at < 100; at++) socket.send(move(at))
+  await hears('42/count,["update","fast",{"G":{"sum":100}')
+  assert.ok(performance.now() - began > 900)
   const closed = once(socket, 'close')
-  for (let at = 0; at < 200; at++) socket.send('42/count,["noise"]')
+  for (let at = 0; at < 1_000; at++) socket.send('42/count,["noise"]')
   await within('close', closed)
 })
 
@@ -149,6 +149,21 @@ test('a client that reconnects without a sync follows its match again from its n
   await first.hears(`42/count,["sync","${matchID}",{"state":{"G":{"sum":1}`)
   await second.hears(`42/count,["update","${matchID}",{"G":{"sum":1}`)
   for (const { socket } of [first, second]) socket.close()
+})
+
+test('after an edit, a dev node begins a match without a lobby again, and keeps one that a player has joined', async () => {
+  await deploy(server, '0.50.1')
+  const seats = [{ matchID: 'edited', playerID: '0' }, (await site.seats(server.url, 'count'))[0]]
+  const open = () => Promise.all(seats.map(seat => synced(site.tapped(server.url, 'count', seat))))
+  for (const client of await open()) {
+    client.moves.add(3)
+    await until('the move', () => client.heard.update.length > 0)
+  }
+  const sums = async () => (await open()).map(it => it.getState().G.sum)
+  assert.deepEqual(await sums(), [3, 3])
+  await deploy(server)
+  await request(`${server.url}/games`)
+  assert.deepEqual(await sums(), [0, 3])
 })
 
 test('a retired game takes no new match, and its running ones go on', async () => {

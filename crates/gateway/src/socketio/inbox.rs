@@ -28,7 +28,9 @@ use crate::sockets::wire::RateLimitWarning;
 
 /// Maximum number of queued events per socket. Beyond that, the socket is disconnected.
 pub const INBOX_MAX: usize = 64;
-/// The same limit for the bytes of the events behind which another is queued.
+/// A visitor's rate limit and queue are so many times a player's. Its game may make a move of each pointer event.
+pub const VISITOR_FACTOR: u32 = 5;
+/// The limit for the bytes of the events behind which another is queued.
 pub const INBOX_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Timeout for a query about a battle that is not available yet, for example just after a reconnect. It is long because
 /// newer clients leave the battle on an error, but wait indefinitely.
@@ -177,6 +179,10 @@ pub(crate) enum Admission<T = InboundEvent> {
     Flood,
 }
 
+fn factor_of(player: Option<PlayerId>) -> u32 {
+    if player.is_some() { 1 } else { VISITOR_FACTOR }
+}
+
 impl<T: Send + 'static> InboxSender<T> {
     /// Creates both halves of an inbox.
     pub(crate) fn new(
@@ -194,6 +200,9 @@ impl<T: Send + 'static> InboxSender<T> {
             drop(weak.upgrade().map(|it| it.close_and_take()));
         });
         let subject = player.map_or(RateSubject::Visitor, RateSubject::Socket);
+        let factor = factor_of(player);
+        let rate =
+            EventRate { per_second: factor * rate.per_second, burst: factor * rate.burst, ..rate };
         let limiter = Mutex::new(RateLimiter::new(subject, rate, Instant::now()));
         let limit_keys =
             player.map(RateSubject::Player).into_iter().chain(address.map(RateSubject::Address));
@@ -233,7 +242,8 @@ impl<T: Send + 'static> InboxSender<T> {
             return Admission::Rejected(event);
         }
         let bytes: usize = state.events.iter().map(|(_, held)| held.bytes()).sum();
-        if state.events.len() >= INBOX_MAX || bytes > INBOX_BYTES_MAX {
+        let count_max = INBOX_MAX * factor_of(self.player) as usize;
+        if state.events.len() >= count_max || bytes > INBOX_BYTES_MAX {
             return Admission::Flood;
         }
         state.events.push_back((event, held));

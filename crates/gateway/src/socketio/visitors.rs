@@ -1,5 +1,5 @@
 //! Namespaces for the protocol of another crate. Their clients, the *visitors*, are no players: they have no session, and
-//! only Engine.IO's heartbeat. The limits on sockets, events and memory are those of players.
+//! only Engine.IO's heartbeat. The limits on sockets and memory are those of players.
 //!
 //! A session is a visitor's if there is such a namespace and its handshake names no player.
 
