@@ -7,7 +7,7 @@ pub(super) mod plan;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Arg, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use serverv2_battle::engines::pack_dirs;
 use serverv2_node::deploy::Request;
 
@@ -19,6 +19,7 @@ use super::server_file;
 
 const DIR: &str = "DIR";
 const DEFAULT: &str = "DEFAULT";
+const RETIRE: &str = "RETIRE";
 const ROLLBACK: &str = "ROLLBACK";
 const ALL: &str = "ALL";
 /// The game of a cluster that has started without a pack.
@@ -38,6 +39,12 @@ pub(super) fn command() -> Command {
         .value_name("GAME")
         .conflicts_with(ROLLBACK)
         .help("Also make this the game of clients that name none.");
+    let retire = Arg::new(RETIRE)
+        .long("retire")
+        .value_name("GAME")
+        .action(ArgAction::Append)
+        .conflicts_with(ROLLBACK)
+        .help("Also retire this game. If it is the default, the first of these games takes its place.");
     let rollback = switch(
         ROLLBACK,
         "rollback",
@@ -49,6 +56,7 @@ pub(super) fn command() -> Command {
     link::with_link(Command::new("deploy").about(about).args([
         dirs,
         default,
+        retire,
         rollback,
         all,
         plan::dry_run_flag(),
@@ -64,13 +72,18 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
 async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
     let named = flags.get_many::<PathBuf>(DIR).into_iter().flatten();
     let (files, mut dirs): (Vec<_>, Vec<_>) = named.partition(|it| server_file::is_script(it));
-    let built = server_file::build_once(flags, &files).map_err(|it| Exit::Refused.because(it))?;
+    let refused = |text: String| Exit::Refused.because(text);
+    let mut built = None;
+    if let Some(files) = server_file::Production::of(flags, &files).map_err(refused)? {
+        let engines = Plan::new(link).await?.cluster.engines;
+        built = Some(files.build(&engines, |text| link.warn(text)).map_err(refused)?);
+    }
     dirs.extend(built.as_ref().map(|it| &it.dir));
     let mut sources = read(&dirs)?;
     // The cluster does not know which games were deployed together.
     if flags.get_flag(ROLLBACK) && sources.len() > 1 && !flags.get_flag(ALL) {
         let text = "this would also roll back the games that the last deployment left unchanged: name only those that \
-                    it changed, and pass --all if they are several";
+                    it changed, and pass --all if they are several. `serverv2 games rollback GAME` needs no files";
         return Err(Exit::Usage.because(text));
     }
     let mut plan = Plan::new(link).await?;
@@ -94,6 +107,8 @@ async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
         plan.make_default(first.game.as_str())?;
         plan.retire(STARTER)?;
     }
+    retire(&mut plan, flags, &sources)?;
+    check_site(link, &plan, &sources)?;
 
     let (mut uploads, mut stored) = (Vec::new(), Vec::new());
     for source in &sources {
@@ -110,6 +125,41 @@ async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
         link.call::<()>(Request::Load(source.pack.clone())).await?;
     }
     plan.finish(link, flags, bytes).await
+}
+
+/// Adds the retirements that the flags ask for.
+fn retire(plan: &mut Plan, flags: &ArgMatches, sources: &[Source]) -> Result<(), Failure> {
+    for name in flags.get_many::<String>(RETIRE).into_iter().flatten() {
+        if sources.iter().any(|it| it.game.as_str() == name) {
+            return Err(Exit::Usage.because(format!("{name} would be both deployed and retired")));
+        }
+        let is_default = plan.offered().any(|it| it.is_default && it.id.as_str() == name);
+        if let Some(first) = sources.first().filter(|_| is_default && !flags.contains_id(DEFAULT)) {
+            plan.make_default(first.game.as_str())?;
+        }
+        plan.retire(name)?;
+    }
+    Ok(())
+}
+
+/// Fails if a site would be deployed, and another be served.
+fn check_site(link: &Link<'_>, plan: &Plan, sources: &[Source]) -> Result<(), Failure> {
+    let deployed = sources.iter().filter(|it| it.has_site()).map(|it| &it.game);
+    if deployed.clone().next().is_none() {
+        return Ok(());
+    }
+    let served = plan.unchanged().filter(|it| Some(&it.pack) == plan.cluster.site.as_ref());
+    if let [one, other, ..] = Vec::from_iter(served.map(|it| &it.id).chain(deployed))[..] {
+        let text = format!(
+            "a cluster serves one site, but {one} and {other} would each have one. If {one} is renamed or gone, pass \
+             --retire {one}; otherwise build one of them with --no-site"
+        );
+        return Err(Exit::Refused.because(text));
+    }
+    if plan.cluster.refuses_site {
+        link.warn("the site is not served until the nodes have CONSOLE_BIND, or CONSOLE=false");
+    }
+    Ok(())
 }
 
 /// Whether the cluster's only game is the built-in one, and nobody has played it.

@@ -10,10 +10,13 @@ use std::process::{Child, Stdio};
 
 use clap::{Arg, ArgAction, ArgMatches, value_parser};
 use serde::Deserialize;
+use serverv2_config::Mode;
+use serverv2_rules::nodejs::{self, major_of};
 
 /// The flag that names games without a file.
 pub(super) const GAME: &str = "game";
 const API_PORT: &str = "api-port";
+const ENGINE: &str = "engine";
 const FILE: &str = "FILE";
 /// The port of boardgame.io's examples.
 const USUAL_PORT: u16 = 8000;
@@ -27,7 +30,11 @@ const FLAGS: [(&str, Option<&str>, &str); 11] = [
     ("sources", Some("DIR"), "+Where to look for the events that the front end calls."),
     ("keep", Some("TIME"), "How long an idle match is kept, such as 12h or 30d."),
     ("match-ids", Some("ALPHABET:LENGTH"), "The form of new matches' ids."),
-    ("engine", Some("ENGINE"), "Run the games in Node.js, such as node-26."),
+    (
+        ENGINE,
+        Some("ENGINE"),
+        "quickjs, or one such as node-26. The default is Node.js, if the nodes have it.",
+    ),
     ("ignore-auth", None, "Build although the file's login check is lost."),
     ("open-hands", None, "Accept that before boardgame.io 0.43, anybody can see any hand."),
     ("spectators", None, "Give spectators whatever playerView returns for them."),
@@ -112,7 +119,11 @@ impl Drop for Built {
 }
 
 /// Starts the builder, and waits for its first packs. It prints its own warnings and errors.
-fn build(dir: PathBuf, own: &[&str], args: Vec<OsString>) -> Result<(Built, Report), String> {
+fn build(
+    dir: PathBuf,
+    own: impl Iterator<Item = String>,
+    args: Vec<OsString>,
+) -> Result<(Built, Report), String> {
     let mut command = tools::builder()?;
     command.arg("--out").arg(&dir).args(own).args(args);
     let builder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
@@ -122,11 +133,41 @@ fn build(dir: PathBuf, own: &[&str], args: Vec<OsString>) -> Result<(Built, Repo
     Ok((built, report.ok_or("the games were not built")?))
 }
 
-/// Builds the servers' files for production, unless there is nothing to build.
-pub(super) fn build_once(flags: &ArgMatches, files: &[&PathBuf]) -> Result<Option<Built>, String> {
-    let Some(args) = given(flags, files)? else { return Ok(None) };
-    let dir = tools::cache()?.join(format!("deploy-{}", std::process::id()));
-    build(dir, &["--production"], args).map(|(built, _)| Some(built))
+/// Returns this host's engine in Node.js, if the nodes have its major version and no flag names another. The games were
+/// written for V8, and some are too slow without it.
+fn default_engine(flags: &ArgMatches, is_offered: impl Fn(u32) -> bool) -> Option<&'static str> {
+    let usable = if flags.contains_id(ENGINE) { &[][..] } else { &nodejs::installed().usable };
+    usable.iter().map(|it| it.engine.as_str()).find(|it| major_of(it).is_some_and(&is_offered))
+}
+
+fn engine_flag(engine: Option<&str>) -> Option<String> {
+    engine.and_then(major_of).map(|major| format!("--{ENGINE}=node-{major}"))
+}
+
+/// Servers' files that `deploy` names.
+pub(super) struct Production<'a>(&'a ArgMatches, Vec<OsString>);
+
+impl<'a> Production<'a> {
+    /// Returns `None` if there is nothing to build.
+    pub(super) fn of(flags: &'a ArgMatches, files: &[&PathBuf]) -> Result<Option<Self>, String> {
+        Ok(given(flags, files)?.map(|args| Self(flags, args)))
+    }
+
+    /// Builds them for a cluster with these engines.
+    pub(super) fn build(self, engines: &[String], warn: impl Fn(&str)) -> Result<Built, String> {
+        let Self(flags, args) = self;
+        let engine =
+            default_engine(flags, |major| engines.iter().any(|it| major_of(it) == Some(major)));
+        if engine.is_none() && !flags.contains_id(ENGINE) {
+            warn(
+                "the games will run in QuickJS, which is several times slower than in `dev`, and may exceed a move's time \
+                 limit: add this version of Node.js to NODEJS_PATHS on every node, or pass --engine quickjs",
+            );
+        }
+        let dir = tools::cache()?.join(format!("deploy-{}", std::process::id()));
+        let own = ["--production".to_owned()].into_iter().chain(engine_flag(engine));
+        build(dir, own, args).map(|(built, _)| built)
+    }
 }
 
 /// A server's file that `dev` serves. Its packs are built again on every save.
@@ -147,14 +188,21 @@ impl DevSite {
         let Some(args) = given(flags, &files)? else { return Ok(None) };
         let first = files.first().map_or_else(|| Path::new("."), |it| it.as_path());
         let first = first.canonicalize().map_err(|it| format!("{}: {it}", first.display()))?;
-        // A single node's data does not fit a cluster.
-        let dir = tools::cache()?.join(format!("dev-{}-{nodes}", tools::name_of(&first)));
+        // A process looks for executables only once.
+        let listed = super::load(Mode::Dev, flags).map(|it| it.nodejs_paths).unwrap_or_default();
+        if !listed.is_empty() {
+            nodejs::install(&listed);
+        }
+        let engine = default_engine(flags, |_| true);
+        // A single node's data does not fit a cluster, and a match needs the Node.js in which it has begun.
+        let dir = tools::cache()?.join(format!("dev-{}-{nodes}", tools::name_of(&(first, engine))));
         let api_port = flags.get_one::<u16>(API_PORT).copied();
         // The builder only needs to know which ports it need not ask for.
         let mut own = vec!["--watch"];
         own.extend(flags.contains_id("PORT").then_some("--port=given"));
         own.extend(api_port.map(|_| "--api-port=given"));
-        let (built, report) = build(dir.join(format!("packs-{}", std::process::id())), &own, args)?;
+        let own = own.into_iter().map(String::from).chain(engine_flag(engine));
+        let (built, report) = build(dir.join(format!("packs-{}", std::process::id())), own, args)?;
         let settings = vec![
             ("PACKS_DIR", built.dir.display().to_string()),
             ("DATA_DIR", dir.join("data").display().to_string()),

@@ -23,7 +23,11 @@ const TABLES = IS_BRIEF ? 3 : PAIRS
 const ROWS = 6
 
 const site = await Site.create(50, { FourInARow: './four.js', Count: './games.js' })
-const settings = await site.settings()
+const inQuickJs = await site.settings()
+const settings = { ...(await site.settings('--engine', `node-${Number.parseInt(process.versions.node, 10)}`)), NODEJS_PATHS: process.execPath }
+
+/** @param {Record<string, string>} env @returns {Promise<Server>} */
+const single = env => startServer(env).then(({ url, node, stop }) => ({ urls: [url], processes: [node], stop }))
 
 /** @param {string[]} store @param {import('../js/programs.mjs').Program[]} others @returns {Promise<Server>} */
 async function original(store, others = []) {
@@ -33,7 +37,8 @@ async function original(store, others = []) {
 
 /** @type {Record<string, () => Promise<Server>>} */
 const SERVERS = {
-  'one node': () => startServer(settings).then(({ url, node, stop }) => ({ urls: [url], processes: [node], stop })),
+  'one node': () => single(settings),
+  'one, in QuickJS': () => single(inQuickJs),
   'three nodes': () => startCluster(settings).then(({ nodes, stop }) => ({ urls: nodes.map(it => it.url), processes: nodes, stop })),
   FlatFile: () => original([temporary()]),
   async 'bgio-postgres'() {

@@ -96,6 +96,7 @@ pub(crate) async fn answer(
 async fn list(app: &Arc<App>) -> Result<Games, OperatorError> {
     app.cluster.read_linearizable(|_, _| ()).await?;
     games::adopt(app).await;
+    let (site, refuses_site) = (app.boardgames.site().await, crate::pages::site::is_refused(app));
     let games = app.cluster.read(|machine, records| {
         let announced = machine.nodes().filter(|it| it.live).flat_map(|it| it.packs);
         let engines = announced.filter(|it| it.nodejs_version().is_some());
@@ -111,7 +112,13 @@ async fn list(app: &Arc<App>) -> Result<Games, OperatorError> {
             && machine.rooms().next().is_none()
             && ResultsView::new(records).numbers().end == 0
             && ReportsView::new(records).count() == 0;
-        Games { games: games.collect(), engines: engines.into_iter().collect(), is_unused }
+        Games {
+            games: games.collect(),
+            engines: engines.into_iter().collect(),
+            is_unused,
+            site,
+            refuses_site,
+        }
     });
     Ok(games.value)
 }

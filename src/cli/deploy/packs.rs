@@ -43,6 +43,11 @@ impl Source {
         Ok(Self { dir, game: GameId::of_pack(&id), pack, rules })
     }
 
+    /// Returns whether its assets are a boardgame.io game's site.
+    pub(super) fn has_site(&self) -> bool {
+        self.rules.as_ref().is_some_and(|[own, _]| own.has_site)
+    }
+
     /// Selects the cluster's build of Node.js, whose results may differ from those of the same major version here.
     pub(super) fn adapt(&mut self, engines: &[String]) -> Result<(), Failure> {
         let (Some(major), Some([_, theirs])) = (major_of(&self.pack.engine), &mut self.rules)

@@ -60,6 +60,13 @@ impl Plan {
         self.cluster.games.iter().filter(|it| !it.is_retired)
     }
 
+    /// Returns the games that stay offered, and that this plan does not name.
+    pub(super) fn unchanged(&self) -> impl Iterator<Item = &GameState> {
+        let Outcome { games, retired, .. } = &self.outcome;
+        self.offered()
+            .filter(|game| !retired.contains(&game.id) && games.iter().all(|it| it.id != game.id))
+    }
+
     fn unknown(&self, name: &str) -> Failure {
         let games: Vec<_> = self.offered().map(|it| it.id.as_str()).collect();
         Exit::Refused

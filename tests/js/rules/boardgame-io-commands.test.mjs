@@ -34,6 +34,7 @@ test('dev serves the ports and the site of a server file, and builds again on a 
   writeFiles({ 'game.js': GAME.replace('moves', "validateSetupData: () => (console.log('from the game'), 'closed'), moves") }, dir)
   await eventually('the new rules', async () => (await text(`${node.url}/games/count/create`, { numPlayers: 2 })) === 'closed')
   await node.logged(/from the game/)
+  assert.match(await node.cli('cluster', 'engines'), /node-\d+\S* +active/)
   assert.deepEqual(readdirSync(dir), before)
 })
 
@@ -49,17 +50,23 @@ test('the port of a dev cluster leads to a node that runs', async t => {
     await eventually('the match', async () => (await text(`${url}/games/count/${matchID}`).catch(() => '')).includes('"players"'))
 })
 
-test('deploy takes a server file, once, and refuses one with a login check', async t => {
+test('deploy takes a server file, once and for the engine that the nodes have, and refuses a second site or a login check', async t => {
   const DEPLOY_SECRET = '5f0c9b7e2a41d8c36b9e07f1a4d25c83e6b1790fd4a2c8e35b7f6019ad3c4e82'
-  const node = await devNode({ DEPLOY_SECRET, CONSOLE: 'false' }).start()
-  t.after(() => node.terminate())
+  const [node, withNodejs] = await Promise.all(['', process.execPath].map(NODEJS_PATHS => devNode({ DEPLOY_SECRET, CONSOLE: String(NODEJS_PATHS !== ''), NODEJS_PATHS }).start()))
+  t.after(() => Promise.all([node.terminate(), withNodejs.terminate()]))
   const dir = site({ 'server.js': serverOf(1, 2), 'build/index.html': 'home' })
-  const deploy = () => run(process.env.SERVERV2_BIN, ['deploy', 'server.js', '--url', node.url], { cwd: dir, env: { PATH: process.env.PATH, DEPLOY_SECRET, ...tools() } })
-  await deploy()
+  const deploy = ({ url } = node, ...flags) => run(process.env.SERVERV2_BIN, ['deploy', 'server.js', '--url', url, ...flags], { cwd: dir, env: { PATH: process.env.PATH, DEPLOY_SECRET, ...tools() } })
+  assert.match((await deploy(withNodejs)).stderr, /not served until .*CONSOLE_BIND/)
+  assert.match(await withNodejs.cli('cluster', 'engines'), /node-\d+\S* +active/)
+  assert.match((await deploy()).stderr, /will run in QuickJS.*\n.*lobby is public/)
   assert.deepEqual([await text(`${node.url}/games`), await text(`${node.url}/room/7`)], ['["count"]', 'home'])
   const listed = await node.cli('games', 'list')
   await deploy()
   assert.equal(await node.cli('games', 'list'), listed)
+  writeFiles({ 'game.js': GAME.replace('count', 'sum'), 'build/index.html': 'renamed' }, dir)
+  await assert.rejects(deploy(), { code: 1, stderr: /one site.*--retire count/ })
+  await deploy(node, '--retire', 'count')
+  assert.deepEqual([await text(`${node.url}/games`), await text(node.url)], ['["sum"]', 'renamed'])
   writeFiles({ 'server.js': serverOf(1, 2).replace('games:', 'authenticateCredentials, games:') }, dir)
   await assert.rejects(deploy(), { code: 1, stderr: /server.js:4: .*--ignore-auth/ })
 })

@@ -35,6 +35,8 @@ pub struct LocalPack {
     pub bundle: Arc<Bundle>,
     /// The assets of its look.
     pub assets: Arc<AssetFiles>,
+    /// Whether they are a boardgame.io game's site instead.
+    pub has_site: bool,
 }
 
 #[derive(Deserialize)]
@@ -147,7 +149,12 @@ fn read_files(dir: &Path, engine: Option<&str>) -> Result<Option<LocalPack>, Pac
         (files, bundle) = (found, bundle.with_assets(hash));
     }
     let bundle = bundle.checked().map_err(|error| reject(&file, error.to_string()))?;
-    Ok(Some(LocalPack { dir: dir.to_owned(), bundle: bundle.into(), assets: files.into() }))
+    Ok(Some(LocalPack {
+        dir: dir.to_owned(),
+        bundle: bundle.into(),
+        assets: files.into(),
+        has_site: manifest.has_site(),
+    }))
 }
 
 fn nodejs_major(engine: &serde_json::Value) -> Option<u32> {

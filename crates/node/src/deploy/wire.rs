@@ -44,6 +44,10 @@ pub struct Games {
     pub engines: Vec<String>,
     /// Whether no battle has been played in the cluster.
     pub is_unused: bool,
+    /// The pack whose assets are the site.
+    pub site: Option<PackRef>,
+    /// Whether the answering node refuses to serve a site, because of its console.
+    pub refuses_site: bool,
 }
 
 /// A game of the cluster.

@@ -19,6 +19,11 @@ const HTML: &str = "text/html; charset=utf-8";
 const SHARES_ORIGIN: &str = "This site is not served, because its scripts would share an origin with the operator \
                              console. Set CONSOLE_BIND, or CONSOLE=false.\n";
 
+/// Returns whether a site's scripts would share an origin with the console.
+pub(crate) fn is_refused(app: &App) -> bool {
+    app.settings.pages.console && app.settings.pages.console_bind.is_none()
+}
+
 /// Middleware that replaces the landing page and the response for an unknown route.
 pub(crate) async fn serve(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let is_ours = ["/api/", "/web/packs/"].iter().any(|it| request.uri().path().starts_with(it));
@@ -31,7 +36,7 @@ pub(crate) async fn serve(State(app): State<Arc<App>>, request: Request, next: N
         return response;
     }
     let Some(pack) = app.boardgames.site().await else { return response };
-    if app.settings.pages.console && app.settings.pages.console_bind.is_none() {
+    if is_refused(&app) {
         return (StatusCode::SERVICE_UNAVAILABLE, SHARES_ORIGIN).into_response();
     }
     let path = percent_decode_str(uri.path()).decode_utf8_lossy();
