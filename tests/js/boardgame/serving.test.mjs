@@ -16,7 +16,7 @@ const UNSUPPORTED = '{"code":"5","message":"Unsupported protocol version"}'
 let site, pack, server
 before(async () => {
   site = await Site.create(50, { Count: './games.js' })
-  const files = writeFiles({ 'index.html': PAGE, 'main.js': 'start()', 'hilfe/würfel/index.html': 'help' })
+  const files = writeFiles({ 'index.html': PAGE, 'main.js': 'start()', 'api/cards.json': '[]', 'hilfe/würfel/index.html': 'help' })
   const { PACKS_DIR } = await site.settings('--site', files)
   pack = join(PACKS_DIR, readdirSync(PACKS_DIR)[0])
   server = await startServer({ ...PATIENT, CONSOLE_BIND: '127.0.0.1:0', SOCKET_EVENTS_PER_SECOND: '20', SOCKET_EVENTS_BURST: '1' })
@@ -190,7 +190,8 @@ test('the site has the paths that no route has', async () => {
   await deploy(server)
   for (const path of ['/', '/room/a.b', '/games/count/a/b', '/%2e%2e%2fpack']) assert.deepEqual(await get(path), [200, PAGE], path)
   assert.deepEqual(await get('/hilfe/würfel'), [200, 'help'])
-  for (const path of ['/gone.js', '/pack.json', '/api/v1/unknown']) assert.equal((await get(path))[0], 404, path)
+  assert.deepEqual(await get('/api/cards.json'), [200, '[]'])
+  for (const path of ['/gone.js', '/pack.json', '/api/login', '/api/v1/unknown']) assert.equal((await get(path))[0], 404, path)
   assert.match((await get('/health'))[1], /^{/)
   const { headers } = await fetch(`${server.url}/main.js`)
   assert.equal(headers.get('content-type'), 'text/javascript; charset=utf-8')

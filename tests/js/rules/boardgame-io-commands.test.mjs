@@ -34,6 +34,7 @@ test('dev serves the ports and the site of a server file, and builds again on a 
   writeFiles({ 'game.js': GAME.replace('moves', "validateSetupData: () => (console.log('from the game'), 'closed'), moves") }, dir)
   await eventually('the new rules', async () => (await text(`${node.url}/games/count/create`, { numPlayers: 2 })) === 'closed')
   await node.logged(/from the game/)
+  node.dir = await node.line('matches outlast a restart: to start without them, delete ')
   assert.match(await node.cli('cluster', 'engines'), /node-\d+\S* +active/)
   assert.deepEqual(readdirSync(dir), before)
 })

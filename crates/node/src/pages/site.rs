@@ -26,7 +26,7 @@ pub(crate) fn is_refused(app: &App) -> bool {
 
 /// Middleware that replaces the landing page and the response for an unknown route.
 pub(crate) async fn serve(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    let is_ours = ["/api/", "/web/packs/"].iter().any(|it| request.uri().path().starts_with(it));
+    let is_ours = ["/api/v1/", "/web/packs/"].iter().any(|it| request.uri().path().starts_with(it));
     if is_ours || ![Method::GET, Method::HEAD].contains(request.method()) {
         return next.run(request).await;
     }
@@ -53,7 +53,7 @@ async fn file(
     path: &str,
     headers: &HeaderMap,
 ) -> Result<Response, StatusCode> {
-    let is_page = media_type(path).is_none_or(|it| it == HTML);
+    let is_page = !path.starts_with("api/") && media_type(path).is_none_or(|it| it == HTML);
     let index = format!("{path}/index.html");
     for name in [path, &index].into_iter().chain(is_page.then_some("index.html")) {
         let source = match find_any_spelling(app, &Arc::default(), pack, name).await {
