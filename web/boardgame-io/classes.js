@@ -8,10 +8,14 @@ import { parseFile } from './syntax.js'
 const LIST = '(globalThis.serverv2Classes ??= [])'
 
 /** Returns where to insert what lists a class, or a function that may be a constructor. @param {Node} node @returns {[number, string][]} */
-function insertionsFor({ type, id, start, end, parent }) {
-  if (type === 'ClassBody') return [[start + 1, ` static { ${LIST}.push(this) }`]]
-  const isConstructor = type === 'FunctionDeclaration' && /^_*[A-Z]/.test(id.name) && Array.isArray(parent.body)
-  return isConstructor ? [[end, ` ${LIST}.push(${id.name});`]] : []
+function insertionsFor(node) {
+  const { type, id, init, body, start } = node
+  // Nothing can restore a private field.
+  const isPrivate = (/** @type {Node} */ it) => it.type.startsWith('ClassPrivate') && !it.static
+  if (type === 'ClassBody') return body.some(isPrivate) ? [] : [[start + 1, ` static { ${LIST}.push(this) }`]]
+  const statement = type === 'FunctionDeclaration' ? node : init?.type === 'FunctionExpression' && node.parent
+  const isConstructor = statement && /^_*[A-Z]/.test(id.name ?? '') && Array.isArray(statement.parent.body)
+  return isConstructor ? [[statement.end, ` ${LIST}.push(${id.name});`]] : []
 }
 
 /** esbuild ends a line at each of these places, so the source map still fits. @param {Parameters<typeof parseFile>[0]} parse @param {string} code */

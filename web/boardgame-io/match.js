@@ -11,7 +11,7 @@ import { CreateGameReducer, InitializeGame, ProcessGameConfig } from 'boardgame.
 
 import { countMathDraws } from './draws.js'
 import { withIds } from './ids.js'
-import { pack, unpack } from './pack.js'
+import { copyOf, pack, unpack } from './pack.js'
 import { secretSeed } from './random.js'
 import { changesSight, hiddenOf, watcherOf } from './reveals.js'
 import { TAKES_CONTEXT } from './version.js'
@@ -35,9 +35,6 @@ export class Refusal extends Error {}
 /** Packs a position, without the plugins' APIs. @param {Position} position */
 const packed = ({ G, ctx, plugins }) =>
   pack({ G, ctx, plugins: Object.fromEntries(Object.entries(plugins).map(([name, { data }]) => [name, { data }])) })
-
-/** @param {unknown} G */
-const copyOf = G => unpack(pack({ G })).G
 
 /** Returns a copy of a position. @param {{ position: string }} match @returns {Position} */
 export const positionOf = ({ position }) => unpack(position)

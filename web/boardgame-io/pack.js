@@ -6,12 +6,16 @@
 /** Values in one state. It keeps a move such as `G.cells[1e6] = 1` from making every later move slow. */
 const VALUES_MAX = 50_000
 
-/** @typedef {[path: (string | number)[], value: string]} Special A value that JSON lacks: `@TIME`, `#CLASS`, or `=N` for the Nth instance again. */
+/** @typedef {[path: (string | number)[], value: string]} Special A value that JSON lacks: `@TIME`, `#CLASS`, `=N` for the Nth of those again, or `!N` for a constant. */
 
 /** The prototypes whose instances a state may hold. @type {object[]} */
 let prototypes = []
 /** Their places in that list. @type {Map<object, number>} */
 let classOf = new Map()
+/** Static members that are instances of their class, as in an enumeration. A game compares them by identity. @type {object[]} */
+let members = []
+/** Their places in that list, and their first values. One that has changed is no constant. @type {Map<object, { number: number, text: string }>} */
+let constants = new Map()
 /** @type {((text: string) => void) | undefined} */
 let reportLoss
 
@@ -22,10 +26,20 @@ let reportLoss
  * @param {(text: string) => void} report
  */
 export function keepInstances(classes, report) {
-  prototypes = [Map, Set, ...classes].map(it => it.prototype).filter(it => it && !(it instanceof Date))
+  prototypes = [Object, Array, Map, Set, ...classes].map(it => it.prototype).filter(it => it && !(it instanceof Date))
   classOf = new Map(prototypes.map((it, at) => [it, at]))
+  members = classes.flatMap(owner =>
+    Object.values(Object.getOwnPropertyDescriptors(owner)).flatMap(({ value }) => (value instanceof owner ? [value] : [])),
+  )
+  constants = new Map(members.map((it, number) => [it, { number, text: textOf(it) }]))
   reportLoss = report
 }
+
+/** Returns a text that changes with an object's own fields. @param {object} object */
+const textOf = object =>
+  Object.entries(object)
+    .map(([key, value]) => `${key}:${Object(value) === value ? Object.keys(value).length : String(value)}`)
+    .join()
 
 /** @param {string} text @param {boolean} isSilent Whether the game would go on with a wrong value. */
 function lose(text, isSilent) {
@@ -40,8 +54,18 @@ function membersOf(prototype) {
   return [...own, ...membersOf(Object.getPrototypeOf(prototype))]
 }
 
+/** @param {unknown} object */
+const isCollection = object => object instanceof Map || object instanceof Set || Array.isArray(object)
 /** @param {any} instance */
-const dataOf = instance => (instance instanceof Map || instance instanceof Set || Array.isArray(instance) ? [...instance] : { ...instance })
+const dataOf = instance => (isCollection(instance) ? [...instance] : { ...instance })
+
+/** Whether `dataOf` has all of its own values. @param {any} object */
+function isWhole(object) {
+  if (isCollection(object)) return Object.keys(object).length <= (Array.isArray(object) ? object.length : 0)
+  return Object.values(Object.getOwnPropertyDescriptors(object)).every(
+    ({ get, enumerable, value }) => !get && (enumerable || typeof value === 'function'),
+  )
+}
 
 /** @param {any} prototype @param {any} data */
 function instanceOf(prototype, data) {
@@ -52,6 +76,7 @@ function instanceOf(prototype, data) {
 /** Without a placeholder, a key whose value is `undefined` would lose its place among the others. @this {any} @param {string} key @param {unknown} value */
 function storedValue(key, value) {
   const held = this[key]
+  if (constants.has(held) && constants.get(held)?.text === textOf(held)) return null
   return typeof held === 'object' && held !== null && classOf.has(Object.getPrototypeOf(held)) ? dataOf(held) : (value ?? null)
 }
 
@@ -64,26 +89,35 @@ export function pack(root) {
   const path = []
   /** @type {Map<object, { number: number, size: number }> | undefined} */
   let instances
+  /** The instances on the path. A move changes what they hold in place, so its identity matters too. @type {object[]} */
+  const holders = []
   /** @param {number} values */
   function count(values) {
     if ((left -= values) < 0) throw new RangeError(`the state has more than ${VALUES_MAX} values`)
+  }
+  /** Returns how to restore an instance, or an object inside one. @param {object} object @param {number} known */
+  function visitKept(object, known) {
+    instances ??= new Map()
+    const [earlier, constant, before] = [instances.get(object), constants.get(object), left]
+    if (constant && constant.text === textOf(object)) return `!${constant.number}`
+    // JSON repeats an object in each of its places, so each counts.
+    if (earlier) return count(earlier.size) ?? `=${earlier.number}`
+    if (holders.includes(object)) lose(`"${path.at(-1)}" contains itself`, true)
+    if (!isWhole(object)) lose(`"${path.at(-1)}" has a getter of its own, or a field that JSON leaves out`, true)
+    holders.push(object)
+    visit(dataOf(object))
+    holders.pop()
+    instances.set(object, { number: instances.size, size: before - left })
+    return `#${known}`
   }
   /** @param {any} object @param {object | null} prototype */
   function visitInstance(object, prototype) {
     if (object instanceof Date) return void special.push([[...path], `@${object.getTime()}`])
     const known = prototype === null ? undefined : classOf.get(prototype)
-    if (known !== undefined) {
-      instances ??= new Map()
-      const [earlier, before] = [instances.get(object), left]
-      // JSON repeats an instance in each of its places, so each counts.
-      if (earlier) count(earlier.size)
-      else visit(dataOf(object))
-      if (!earlier) instances.set(object, { number: instances.size, size: before - left })
-      return void special.push([[...path], earlier ? `=${earlier.number}` : `#${known}`])
-    }
-    const members = Array.isArray(object) ? [] : membersOf(prototype)
-    if (members.length > 0) {
-      const isSilent = members.some(([name, { get }]) => get || name === 'valueOf')
+    if (known !== undefined) return void special.push([[...path], visitKept(object, known)])
+    const lost = Array.isArray(object) ? [] : membersOf(prototype)
+    if (lost.length > 0) {
+      const isSilent = lost.some(([name, { get }]) => get || name === 'valueOf')
       lose(`"${path.at(-1)}" is an instance of ${object.constructor?.name}`, isSilent)
       // The paths of its members may not be those of its JSON.
       if (object.toJSON) return
@@ -104,7 +138,7 @@ export function pack(root) {
       path.push(key)
       if (type === 'object') {
         const prototype = Object.getPrototypeOf(value)
-        if (prototype === Object.prototype || prototype === Array.prototype) visit(value)
+        if (holders.length === 0 && (prototype === Object.prototype || prototype === Array.prototype)) visit(value)
         else visitInstance(value, prototype)
       } else if (type === 'number' || type === 'undefined') special.push([[...path], value === 0 ? '-0' : String(value)])
       else lose(`"${key}" is a ${type}`, false)
@@ -126,8 +160,11 @@ export function unpack(text) {
     const [parent, key] = [path.slice(0, -1).reduce((object, key) => object[key], root), path[path.length - 1]]
     const number = Number(value.slice(1))
     if (value[0] === '#') instances.push((parent[key] = instanceOf(prototypes[number], parent[key])))
-    else if (value[0] === '=') parent[key] = instances[number]
+    else if (value[0] === '=' || value[0] === '!') parent[key] = (value[0] === '=' ? instances : members)[number]
     else parent[key] = value === 'undefined' ? undefined : value[0] === '@' ? new Date(number) : Number(value)
   }
   return root
 }
+
+/** Returns a copy of a value. @param {unknown} value */
+export const copyOf = value => unpack(pack({ G: value })).G

@@ -6,13 +6,11 @@
 
 import { CreateGameReducer } from 'boardgame.io/internal'
 
-import { pack, unpack } from './pack.js'
+// The reducer freezes what it gets and returns, and a board may change its props.
+import { copyOf } from './pack.js'
 
 /** @typedef {Pick<View, 'G' | 'plugins' | '_stateID'>} Prediction */
 /** @typedef {(view: View, playerID: string, choice: Action) => Prediction | undefined} Predict */
-
-/** The reducer freezes what it gets and returns, and a board may change its props. @template T @param {T} value @returns {T} */
-const copyOf = value => unpack(pack({ value })).value
 
 /** @param {Game<any, any> | undefined} game @returns {Predict | undefined} */
 export function predictorOf(game) {

@@ -5,6 +5,7 @@
 
 import { CreateGameReducer } from 'boardgame.io/internal'
 
+import { copyOf } from './pack.js'
 import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {unknown[] | { [key: string]: Hidden }} Hidden A value and what the view has instead, or the parts that have such values. */
@@ -27,11 +28,18 @@ const TRIED_MAX = 16
 /** @param {unknown} value @returns {value is Record<string, any>} */
 const isObject = value => typeof value === 'object' && value !== null
 
+/** Whether a client gets less of a value than it holds. @param {any} value */
+const isOpaque = value => value instanceof Map || value instanceof Set || (typeof value?.toJSON === 'function' && !(value instanceof Date))
+
+/** Its getters would read it unwatched. @param {object} value */
+const isInstance = value => !Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype
+
 /** @param {unknown} real @param {unknown} shown @returns {boolean} */
 const isCountOf = (real, shown) => Array.isArray(real) && shown === real.length
 
 /** Returns the places at which a view differs from the state. @param {unknown} real @param {unknown} shown @returns {Hidden | undefined} */
 export function hiddenOf(real, shown) {
+  if (isOpaque(real)) return [real, shown]
   // A count hides only the items.
   const view = isCountOf(real, shown) ? [] : shown
   if (!isObject(real) || !isObject(view)) return Object.is(real, view) ? undefined : [real, view]
@@ -116,7 +124,7 @@ function standIn(value, stop, { isOpen, isPresent, hasKeys, partOf }) {
 function watched(value, sight, stop, { isPublic, nearby }) {
   const { real, shown, others, playerID, shownWith } = sight
   const isCounted = isCountOf(real, shown)
-  if (!isObject(value) || !isObject(real) || !(isCounted || isObject(shown))) return stop()
+  if (!isObject(value) || isInstance(value) || !isObject(real) || !(isCounted || isObject(shown))) return stop()
   /** @type {Record<string, any>} */
   const view = isCounted ? [] : shown
   const isPresent = (/** @type {string} */ key) => Object.hasOwn(real, key) && Object.hasOwn(view, key)
@@ -133,7 +141,7 @@ function watched(value, sight, stop, { isPublic, nearby }) {
     if (!isObject(real[key]) && isShown(key)) return Reflect.get(Object(value), key)
     /** @type {Sight['shownWith']} */
     const shownWithInner = (inner, other) => {
-      const copy = JSON.parse(JSON.stringify(real[key]))
+      const copy = copyOf(real[key])
       copy[inner] = other
       return shownWith(key, copy)[key]
     }
@@ -176,7 +184,7 @@ export function watcherOf(game) {
       return isPlain ? Object.fromEntries(Object.entries(part).map(([key, value]) => [key, wrapped(value)])) : part
     }
     return (/** @type {any} */ first, /** @type {unknown[]} */ ...rest) => {
-      const G = watch(JSON.parse(JSON.stringify((TAKES_CONTEXT ? first.G : first) ?? null)))
+      const G = watch(copyOf(TAKES_CONTEXT ? first.G : first))
       part(TAKES_CONTEXT ? { ...first, G } : G, ...rest)
       return part(first, ...rest)
     }
@@ -228,7 +236,7 @@ export function changesSight(before, after, see) {
   const newValues = changed.map(path => partAt(after, path))
   /** Returns which unchanged values the view shows, if they all equal `filler`. @param {unknown} position @param {unknown} filler @param {number} distance */
   function shownOf(position, filler, distance) {
-    const G = JSON.parse(JSON.stringify(position))
+    const G = copyOf(position)
     /** @param {string[]} path @param {unknown} value */
     const put = (path, value) => Object.assign(partAt(G, path.slice(0, -1)), { [path[path.length - 1]]: value })
     const isLike = (/** @type {string[]} */ path) => filler === MARK || typeof partAt(G, path) === typeof filler
