@@ -192,6 +192,7 @@ impl Runner {
         if nodejs.is_some() {
             init["scripts"] = nodejs::scripts();
             init["is_module"] = interpreter::is_module(&bundle.source).into();
+            init["has_locales"] = bundle.boardgame.is_some().into();
         }
         // No rules have run so far, so the executable may be the cause.
         let early_error = |error: io::Error| match nodejs.map(|it| it.probe_again(bundle, &error)) {

@@ -30,9 +30,11 @@ const NOT_SOURCES = /^(\.|node_modules$|(build|dist|out|coverage|vendor|tests?|_
 /** A larger file is a bundle, which has boardgame.io's own calls. */
 const SOURCE_BYTES_MAX = 256 << 10
 const SOURCES_MAX = 5_000
-/** A package with such a name has its front end beside it. */
+/** A package with such a name may have its front end beside it. */
 const BACKEND = /(server|backend|api)$/i
+const FRONTEND = /^(client|front-?end|web|app|ui)$/i
 const SEATS_MAX = 100
+const EARLY_INTERNAL = "export { CreateGameReducer, InitializeGame, Game as ProcessGameConfig } from 'boardgame.io/internal'"
 const SECONDS = { m: 60, h: 3_600, d: 86_400 }
 
 /** Returns the directory of the nearest package.json. @param {string} dir @returns {string | undefined} */
@@ -151,11 +153,15 @@ async function describe(path, root, options, { warn, watch }) {
   return { ...server, site, origins, games: options.game?.map(namedGame) ?? server.games }
 }
 
-/** Supplies the entry, the game's module, and the game's own boardgame.io. @param {GameSource} source @param {string} entry @returns {Plugin} */
-const gameModules = ({ path, text }, entry) => ({
+/** Supplies the entry, the game's module, and the game's own boardgame.io. @param {GameSource} source @param {string} entry @param {string} version @returns {Plugin} */
+const gameModules = ({ path, text }, entry, version) => ({
   name: 'game-modules',
   setup({ onResolve, onLoad, resolve }) {
     onResolve({ filter: /^match:/ }, it => (it.path === 'match:game' ? { path, suffix: '?game' } : { path: 'rules', namespace: 'match' }))
+    onResolve({ filter: /^boardgame\.io\/internal$/ }, it =>
+      /^0\.39\.[0-5]$/.test(version) && it.resolveDir === OWN_DIR ? { path: 'internal', namespace: 'early' } : undefined,
+    )
+    onLoad({ filter: /./, namespace: 'early' }, () => ({ contents: EARLY_INTERNAL, resolveDir: dirname(path) }))
     onLoad({ filter: /./, namespace: 'match' }, () => ({ contents: entry, resolveDir: OWN_DIR }))
     onLoad({ filter: /./, namespace: 'file' }, ({ suffix }) =>
       suffix === '?game' ? { contents: text, loader: /\.[cm]?ts$/.test(path) ? 'ts' : path.endsWith('.tsx') ? 'tsx' : 'jsx' } : undefined,
@@ -173,7 +179,7 @@ function variablesOf({ text, env = {} }) {
 }
 
 /** Bundles each game of a source. @param {typeof import('esbuild')} esbuild @param {GameSource} source @param {string} root @param {Options} options @param {Observer} observer */
-async function bundleGames(esbuild, source, root, { spectators }, { warn, watch }) {
+async function bundleGames(esbuild, source, root, { spectators, engine = 'quickjs' }, { warn, watch }) {
   const installed = findPackage('boardgame.io/core', [dirname(source.path)])
   if (!installed) throw new Error(`boardgame.io is not installed: install the project's packages in ${root}`)
   const { version } = manifestOf(String(packageOf(dirname(installed))))
@@ -187,7 +193,12 @@ async function bundleGames(esbuild, source, root, { spectators }, { warn, watch 
       import source from 'match:game'
       const games = [source].flat()
       export default Object.assign(toMatchRules(games[${at}], ${JSON.stringify({ minor, spectators })}), { siblings: () => games.length })`
-    const own = { entryPoints: ['match:rules'], plugins: [gameModules(source, entry)], logLevel: /** @type {const} */ ('silent'), outfile }
+    const own = {
+      entryPoints: ['match:rules'],
+      plugins: [gameModules(source, entry, version)],
+      logLevel: /** @type {const} */ ('silent'),
+      outfile,
+    }
     const common = commonOptions([root], undefined, false, { ...own, define: variablesOf(source) })
     /** @type {BuildResult} */
     const result = await esbuild.build(rulesOptions(common, own, () => false)).catch(({ errors, message }) => {
@@ -210,22 +221,32 @@ async function bundleGames(esbuild, source, root, { spectators }, { warn, watch 
       'write it into the game',
     ).forEach(warn)
     try {
-      const inspected = /** @type {import('./advice.js').Inspected} */ (inspectRules(result, outfile))
+      const inspected = /** @type {import('./advice.js').Inspected} */ (
+        inspectRules(result, outfile, engine === 'quickjs' ? { Intl: undefined } : {})
+      )
       count = inspected.rules.siblings()
       games.push({ ...inspected, name: String(inspected.engine.game.name), place: source.place, version, minor, files, result, outfile })
     } catch (error) {
       const text = String(/** @type {Error} */ (error)?.message ?? error)
+      if (engine === 'quickjs' && result.outputFiles?.some(it => it.path === outfile && /\bIntl\./.test(it.text)))
+        warn(`${source.place}: the game may need Intl, which it has only in Node.js`)
       throw new Error(`${source.place}: ${text.replace(/^toRules\(\) takes/, 'this must be').replace('src/rules', 'the game')}`)
     }
   }
   return games
 }
 
+/** @param {string} dir @returns {boolean} */
+const isInRepository = dir => existsSync(join(dir, '.git')) || (dirname(dir) !== dir && isInRepository(dirname(dir)))
+
 /** Returns the directories whose sources may call events. @param {string} root @param {string[]} files The games' own. */
 function projectOf(root, files) {
-  let top = BACKEND.test(basename(root)) ? dirname(root) : root
+  const isPart = BACKEND.test(basename(root)) && !existsSync(join(root, '.git'))
+  let top = isPart && isInRepository(root) ? dirname(root) : root
   while (files.some(file => !file.includes('node_modules') && relative(top, file).startsWith(`..${sep}`))) top = dirname(top)
-  return [top]
+  // Other neighbours may be other projects, whose events this game must not allow.
+  const neighbours = isPart && top === root ? readdirSync(dirname(root), { withFileTypes: true }) : []
+  return [top, ...neighbours.filter(it => it.isDirectory() && FRONTEND.test(it.name)).map(it => join(it.parentPath, it.name))]
 }
 
 /** Whether a file belongs to a game, also to a compiled copy or to one that is not served. @param {string} file @param {string} text @param {string[]} ruleFiles */
@@ -267,6 +288,7 @@ function check({ game, engine, warned, name, place, version, minor }, options, w
 export async function buildServers(paths, out, options, observer) {
   const { warn } = observer
   const settings = settingsOf(options)
+  if (options.site && options['no-site']) throw new Error('pass only one of --site and --no-site')
   if (paths.length > 1 && options.game) throw new Error("--game replaces the games of one server's file, not of several")
   /** @type {{ port?: number, apiPort?: number }} */
   const ports = {}

@@ -49,8 +49,8 @@ export function failingModule(message, location, root) {
   return `throw new Error(${JSON.stringify(message)})\nexport default null\n//# sourceMappingURL=${url}\n`
 }
 
-/** Loads the rules, and returns what `toRules` was given. @param {BuildResult} result @param {string} path */
-export function inspectRules({ outputFiles = [] }, path) {
+/** Loads the rules, and returns what `toRules` was given. @param {BuildResult} result @param {string} path @param {object} [more] Further globals. */
+export function inspectRules({ outputFiles = [] }, path, more) {
   const module = { exports: /** @type {any} */ ({}) }
   /** @type {Inspected | undefined} */
   let inspected
@@ -61,7 +61,7 @@ export function inspectRules({ outputFiles = [] }, path) {
   const globals = { console: quiet, crypto: globalThis.crypto, performance, structuredClone, TextEncoder, TextDecoder, serverv2Inspect }
   const { text } = /** @type {OutputFile} */ (outputFiles.find(file => file.path === path))
   try {
-    runInNewContext(text, { module, exports: module.exports, ...globals }, path)
+    runInNewContext(text, { module, exports: module.exports, ...globals, ...more }, path)
   } catch (error) {
     const [, name] = /^ReferenceError: (\w+) is not defined$/.exec(String(error)) ?? []
     if (!name) throw error

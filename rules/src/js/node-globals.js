@@ -1,10 +1,16 @@
 // biome-ignore-all lint/suspicious/noShadowRestrictedNames: rules may replace the globals, which must not affect this file.
 // biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
 // Makes V8's globals like those of QuickJS, where they would depend on the host's locale data. Follows globals.js.
+// Evaluates to a function that brings that data back, for boardgame.io's matches, whose moves are never replayed.
 (() => {
   'use strict';
   const { BigInt, Date, DOMException, Error, Math, Number, Object, String } = globalThis;
 
+  const { Intl } = globalThis;
+  const localised = [String, Number, BigInt, Date].map(({ prototype }) => {
+    const names = Object.getOwnPropertyNames(prototype).filter((name) => /locale/i.test(name));
+    return [prototype, Object.fromEntries(names.map((name) => [name, prototype[name]]))];
+  });
   for (const name of ['Intl', 'Temporal', 'WebAssembly']) delete globalThis[name];
 
   /** @param {object} target @param {Record<string, unknown>} members */
@@ -80,4 +86,8 @@
   const frameOf = (/** @type {any} */ site) =>
     `    at ${site.getFunctionName() ?? '<anonymous>'} (${site.getFileName() ? `${site.getFileName()}:${site.getLineNumber()}:${site.getColumnNumber()}` : 'native'})\n`;
   define(Error, { prepareStackTrace: (/** @type {unknown} */ _, /** @type {unknown[]} */ sites) => sites.map(frameOf).join('') });
+
+  return () => {
+    for (const [target, members] of [[globalThis, { Intl }], ...localised]) define(target, members);
+  };
 })();

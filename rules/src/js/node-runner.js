@@ -194,9 +194,10 @@ async function main() {
   const source = read();
   const run = (/** @type {string} */ name) => evaluate(`${name}.js`, init.scripts[name]);
   run('globals');
-  run('node-globals');
+  const restoreLocales = run('node-globals');
   write(run('probes'));
   if (source === null) return;
+  if (init.has_locales) restoreLocales();
   const environment = run('environment');
   const host = run('host')(environment, run('contract')(environment), run('forms'), run('spectators'));
   const base = process.memoryUsage.rss();

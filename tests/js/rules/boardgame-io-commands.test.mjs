@@ -31,8 +31,8 @@ test('dev serves the ports and the site of a server file, and builds again on a 
 
   writeFiles({ 'game.js': '\nexport default {' }, dir)
   await node.logged(/error: game.js:2: /)
-  writeFiles({ 'game.js': GAME.replace('moves', "validateSetupData: () => (console.log('from the game'), 'closed'), moves") }, dir)
-  await eventually('the new rules', async () => (await text(`${node.url}/games/count/create`, { numPlayers: 2 })) === 'closed')
+  writeFiles({ 'game.js': GAME.replace('moves', "validateSetupData: () => (console.log('from the game'), new Intl.ListFormat('de').format(['B', 'a'].sort((a, b) => a.localeCompare(b)))), moves") }, dir)
+  await eventually('the new rules', async () => (await text(`${node.url}/games/count/create`, { numPlayers: 2 })) === 'a und B')
   await node.logged(/from the game/)
   node.dir = await node.line('matches outlast a restart: to start without them, delete ')
   assert.match(await node.cli('cluster', 'engines'), /node-\d+\S* +active/)

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 
 import { temporary } from '../programs.mjs'
 import { installOthers, pathOf } from './boardgame-io/projects.mjs'
-import { buildSite, localMatch, SERVER, site } from './boardgame-io/servers.mjs'
+import { buildSite, GAME, localMatch, SERVER, site } from './boardgame-io/servers.mjs'
 
 /** The same game for every version. */
 const cards = (minor, view = 'hands: { [playerID]: G.hands[playerID] }') => `
@@ -95,6 +95,13 @@ test('a player can call the events that the game enables or the front end uses, 
   assert.match(JSON.stringify(match.printed), /events: \{ endTurn: true \}/)
 })
 
+test('the search for events leaves a backend only for its own front end', async () => {
+  const backend = { 'game-server/package.json': '{}', 'game-server/server.js': SERVER, 'game-server/game.js': GAME }
+  const files = { ...backend, 'client/App.js': 'client.events.endTurn()', 'other/App.js': 'client.events.endPhase()' }
+  const found = async more => (await buildSite(site({ ...files, ...more }), {}, 'game-server/server.js')).notes.map(it => /events\.(\w+)/.exec(it)[1]).sort()
+  assert.deepEqual(await Promise.all([{}, { '.git': '' }, { 'game-server/.git': '' }].map(found)), [['endTurn'], ['endPhase', 'endTurn'], []])
+})
+
 test('the search for events skips what it cannot read', { skip: process.platform !== 'linux' }, async () => {
   const dir = site({ 'server.js': SERVER, 'src/App.js': 'client.events.endTurn()' })
   // Permissions do not stop root, but nobody can open a name that is not UTF-8 by its text.
@@ -123,32 +130,74 @@ test('instances in G keep their classes and their identity, also in another proc
   const game = `class Card { rank = 7; get value() { return 2 * this.rank } toJSON() { return \`rank \${this.rank}\` } }
     class Ace extends Card {}
     class Deck extends Array { get top() { return this.at(-1) } }
-    function Old() { this.size = NaN }
+    class Suit { static RED = new Suit() }
+    var Old = function (list) { Object.assign(this, { size: NaN, suit: Suit.RED, list }) }
     Old.prototype.has = function () { return Number.isNaN(this.size) }
     class Hand { cards = new Map([[1, new Ace()]]); seen = new Set([undefined]); deck = Deck.of(new Card(), this.cards.get(1)) }
-    export default { setup: () => ({ hand: new Hand(), old: new Old() }), moves: { raise({ G }) {
+    const pair = list => [new Old(list), new Old(list)]
+    export default { setup: () => ({ hand: new Hand(), old: pair([]) }), moves: { raise({ G }) {
       const { cards, seen, deck } = G.hand
       cards.get(1).rank++
-      G.facts = [deck.top.value, deck[0].value, deck.top instanceof Ace, seen.has(undefined), G.old.has()]
+      G.old[0].list.push(1)
+      G.facts = [deck.top.value, deck[0].value, deck.top instanceof Ace, seen.has(undefined), G.old[0].has(), G.old[1].list.length, G.old[1].suit === Suit.RED]
     } } }`
   const { packs, warnings } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
   const [first, second] = [await localMatch(packs[0]), await localMatch(packs[0])]
   await first.send(0, 'MAKE_MOVE', 'raise')
   second.state = first.state
   const { G } = (await second.send(0, 'MAKE_MOVE', 'raise')).views[0]
-  assert.deepEqual([G.facts, G.hand.deck, warnings], [[18, 14, true, true, true], ['rank 7', 'rank 9'], []])
+  assert.deepEqual([G.facts, G.hand.deck, warnings], [[18, 14, true, true, true, 2, true], ['rank 7', 'rank 9'], []])
 })
 
 test('G loses functions with a warning, but a move fails if it would lose a getter', async () => {
   const game = `export default { setup: () => ({ rank: 7, score() {} }), moves: {
     raise({ G }) { G.rank++ },
-    hold({ G }) { G.card = new (class extends class { get value() { return 1 } } {})() },
-  } }`
+    hold({ G }, kind) { G.card = [() => new (class extends Secret {})(), () => new Secret(), () => new Box({ get size() { return 1 } }), () => new Pile(), () => new Box()][kind]() },
+  } }
+  class Secret { #rank = 1; get value() { return this.#rank } }
+  class Box { constructor(card = this) { this.card = card } }
+  class Pile extends Array { owner = 'ann' }`
   const { packs, warnings } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
   assert.match(String(warnings), /^server.js:3: .*"score" is a function$/)
   const match = await localMatch(packs[0])
   assert.deepEqual((await match.send(0, 'MAKE_MOVE', 'raise')).views[0].G, { rank: 8 })
-  await assert.rejects(match.send(0, 'MAKE_MOVE', 'hold'), /plain data, but "card"/)
+  for (let kind = 0; kind < 5; kind++) await assert.rejects(match.send(0, 'MAKE_MOVE', 'hold', [kind]), /plain data, but "card"/)
+})
+
+test('an undo may take back the use of a public instance, but not of what a getter, a Map or toJSON hides', async () => {
+  const game = `class Pawn { at = 1; get isFar() { return this.at > 0 } step() { this.at++ } }
+    class Hand { size = 1; cards = ['ace']; get top() { return this.cards[0] } }
+    class Deck { top = 'two'; toJSON() { return {} } }
+    class Bag { items = new Map([[1, 'six']]) }
+    export default { disableUndo: false,
+      setup: () => ({ pawn: new Pawn(), hand: new Hand(), deck: new Deck(), bag: new Bag(), secret: 'ten', seen: '' }),
+      playerView: ({ G }) => ({ ...G, hand: { size: 1 }, secret: null }),
+      moves: {
+        step({ G }) { G.pawn.step() },
+        guarded({ G }) { if (G.pawn.isFar) G.seen = G.secret },
+        hand({ G }) { G.seen = G.hand.top },
+        deck({ G }) { G.seen = G.deck.top },
+        bag({ G }) { G.seen = G.bag.items.get(1) },
+      } }`
+  const [pack] = (await buildSite(site({ 'server.js': SERVER, 'game.js': game }))).packs
+  for (const move of ['step', 'guarded', 'hand', 'deck', 'bag']) {
+    const match = await localMatch(pack)
+    await match.send(0, 'MAKE_MOVE', move)
+    assert.match((await match.send(0, 'UNDO')).refused ?? 'undone', move === 'step' ? /undone/ : /hidden/, move)
+  }
+})
+
+test('the first releases of 0.39 play too', async () => {
+  const match = await started({ 'game.js': cards(39) }, { 'open-hands': true }, (await installOthers())('boardgame.io-0.39.0'))
+  assert.ok((await match.send(1, 'MAKE_MOVE', 'add')).refused)
+  const { G } = (await match.send(0, 'MAKE_MOVE', 'roll')).views[1]
+  assert.deepEqual([G.count > 0, G.hands], [true, { 1: 'hand-1' }])
+})
+
+test('a game that needs Intl is not built for QuickJS', async () => {
+  const dir = site({ 'server.js': SERVER, 'game.js': 'export default { name: new Intl.NumberFormat().format(1), moves: { wait() {} } }' })
+  await assert.rejects(buildSite(dir), /^Error: server.js:3: /)
+  assert.deepEqual((await buildSite(dir, { engine: 'node-26' })).games, ['1'])
 })
 
 test("a stranger's setupData cannot change the objects of other matches", async () => {

@@ -151,6 +151,7 @@ test('mistakes are errors with their place', async () => {
     [{ 'server.js': SERVER.replace('[game]', '[game, game]') }, /the name count is also/],
     [{ 'server.js': `${HEAD}Server({ games: [game] }).app.use(serve('build'))` }, /server.js:2: .*build is missing/, { production: true }],
     [{}, /--keep 30: /, { keep: '30' }],
+    [{}, /only one of --site/, { site: '.', 'no-site': true }],
     [{}, /--engine node: /, { engine: 'node' }],
     [{}, /--origin https:\S+: /, { origin: ['https://a.example/'] }],
     [{}, /--sources nowhere: /, { sources: ['nowhere'] }],
