@@ -203,9 +203,11 @@ impl DevSite {
         own.extend(api_port.map(|_| "--api-port=given"));
         let own = own.into_iter().map(String::from).chain(engine_flag(engine));
         let (built, report) = build(dir.join(format!("packs-{}", std::process::id())), own, args)?;
+        // A game that the file no longer has would stay, with its site.
+        let data = dir.join(format!("data-{}", tools::name_of(&report.games)));
         let settings = vec![
             ("PACKS_DIR", built.dir.display().to_string()),
-            ("DATA_DIR", dir.join("data").display().to_string()),
+            ("DATA_DIR", data.display().to_string()),
             ("PORT", report.port.unwrap_or(USUAL_PORT).to_string()),
             // The site's scripts must not share the console's origin, and it may have a /play/ of its own.
             ("CONSOLE_BIND", "127.0.0.1:0".to_owned()),

@@ -2,6 +2,7 @@
 
 mod call;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Router;
@@ -69,7 +70,8 @@ fn json(text: String) -> ([(HeaderName, &'static str); 1], String) {
 }
 
 async fn names(call: Call) -> Answer {
-    Ok(json(array(call.games.iter().map(|it| quote(&it.name)))))
+    let names = BTreeSet::from_iter(call.games.iter().map(|it| &it.name));
+    Ok(json(array(names.into_iter().map(|it| quote(it)))))
 }
 
 async fn list(call: Call) -> Answer {

@@ -98,8 +98,9 @@ async fn list(app: &Arc<App>) -> Result<Games, OperatorError> {
     games::adopt(app).await;
     let (site, refuses_site) = (app.boardgames.site().await, crate::pages::site::is_refused(app));
     let games = app.cluster.read(|machine, records| {
-        let announced = machine.nodes().filter(|it| it.live).flat_map(|it| it.packs);
-        let engines = announced.filter(|it| it.nodejs_version().is_some());
+        let live = || machine.nodes().filter(|it| it.live);
+        let engines = live().flat_map(|it| it.packs).filter(|it| it.nodejs_version().is_some());
+        let engines = engines.filter(|it| live().all(|node| it.has_engine_in(node.packs)));
         let engines: BTreeSet<_> = engines.map(|it| it.engine.to_string()).collect();
         let games = machine.games().map(|it| GameState {
             id: it.id,

@@ -45,6 +45,7 @@ test('rules are deployed once every node has their Node, which can be removed af
   await restart(two, { NODEJS_PATHS: `/nowhere/node,${process.execPath}` })
   await restart(three, { NODEJS_PATHS: installNode(join(temporary(), 'node'), OTHER_RESULTS) })
   assert.match(await failure(activate()), /node n3 does not have the engine node-.*NODE_LACKS_ENGINE/)
+  assert.match(await failure(one.cli('deploy', pack)), /add it to NODEJS_PATHS on every node/)
   const [path, spare] = [0, 1].map(() => installNode(join(temporary(), 'node')))
   await restart(three, { NODEJS_PATHS: `${path},${spare}` })
   await activate()

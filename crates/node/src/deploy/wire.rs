@@ -40,7 +40,7 @@ pub enum Request {
 pub struct Games {
     /// All games, by id.
     pub games: Vec<GameState>,
-    /// The engines in Node.js that live nodes have.
+    /// The engines in Node.js that all live nodes have.
     pub engines: Vec<String>,
     /// Whether no battle has been played in the cluster.
     pub is_unused: bool,
