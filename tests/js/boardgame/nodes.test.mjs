@@ -102,7 +102,8 @@ test('a backup has a match with its seats, state and log', async t => {
 
 test('a move that runs out of its five seconds is refused, and the log names the faster engine', async () => {
   const [seat] = await site.seats(urls[0], 'probe')
-  const ann = await open(0, seat, 'probe')
+  // On a busy host, the node gives up first and closes the transport.
+  const ann = await synced(site.tapped(urls[0], 'probe', seat))
   const began = performance.now()
   ann.moves.hang()
   await until('the refusal', () => ann.heard.sync.length > 1)
