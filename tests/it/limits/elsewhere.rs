@@ -45,6 +45,13 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     ("Id of a boardgame.io match", "matches_and_their_texts_are_limited"),
     ("Its `setupData`, or a move's arguments", "matches_and_their_texts_are_limited"),
     ("A name, `data` or chat message in it", "matches_and_their_texts_are_limited"),
+    ("Its seats", "matches/match_is_created_once"),
+    ("All their names and `data`", "seats_of_the_largest_match_share_a_limit_on_their_texts"),
+    ("CPU time of a call of its game", "boardgame/nodes.test.mjs"),
+    (
+        "A boardgame.io client's queue and rate of events, in those of a player",
+        "boardgame/serving.test.mjs",
+    ),
     ("Its moves", "log_is_complete_up_to_the_limit_on_moves"),
     ("Its log", "matches/move_applies_only_to_its_position"),
     ("Stored boardgame.io matches", "matches_and_their_texts_are_limited"),
