@@ -43,6 +43,7 @@ pub(super) fn command() -> Command {
         .long("retire")
         .value_name("GAME")
         .action(ArgAction::Append)
+        .hide_short_help(true)
         .conflicts_with(ROLLBACK)
         .help("Also retire this game. If it is the default, the first of these games takes its place.");
     let rollback = switch(
