@@ -1,21 +1,32 @@
-// Makes a bundle list its classes as it loads, so that an instance in a stored state gets its prototype back in any process.
+// Makes a bundle list its classes and their instances as it loads. In any process, an instance in a stored state then gets
+// its prototype back, and a constant its identity.
 
 /** @import { Node } from './syntax.js' */
 
 import { parseFile } from './syntax.js'
 
-/** serve.js takes this list. */
-const LIST = '(globalThis.serverv2Classes ??= [])'
+/** serve.js takes these lists. */
+const CLASSES = '(globalThis.serverv2Classes ??= [])'
+const INSTANCES = '(globalThis.serverv2Instances ??= [])'
 
 /** Returns where to insert what lists a class, or a function that may be a constructor. @param {Node} node @returns {[number, string][]} */
 function insertionsFor(node) {
-  const { type, id, init, body, start } = node
+  const { type, id, init, body, start, parent } = node
   // Nothing can restore a private field.
   const isPrivate = (/** @type {Node} */ it) => it.type.startsWith('ClassPrivate') && !it.static
-  if (type === 'ClassBody') return body.some(isPrivate) ? [] : [[start + 1, ` static { ${LIST}.push(this) }`]]
-  const statement = type === 'FunctionDeclaration' ? node : init?.type === 'FunctionExpression' && node.parent
+  if (type === 'ClassBody') {
+    const isBase = /^(Object|Array|Map|Set)$/.test(parent.superClass ? parent.superClass.name : 'Object')
+    const field = isBase ? ` #serverv2 = ${INSTANCES}.push(this);` : ''
+    return body.some(isPrivate) ? [] : [[start + 1, ` static { ${CLASSES}.push(this) }${field}`]]
+  }
+  const statement = type === 'FunctionDeclaration' ? node : init?.type === 'FunctionExpression' && parent
   const isConstructor = statement && /^_*[A-Z]/.test(id.name ?? '') && Array.isArray(statement.parent.body)
-  return isConstructor ? [[statement.end, ` ${LIST}.push(${id.name});`]] : []
+  if (!isConstructor) return []
+  const block = (init ?? node).body
+  return [
+    [block.directives.at(-1)?.end ?? block.start + 1, ` if (new.target) ${INSTANCES}.push(this);`],
+    [statement.end, ` ${CLASSES}.push(${id.name});`],
+  ]
 }
 
 /** esbuild ends a line at each of these places, so the source map still fits. @param {Parameters<typeof parseFile>[0]} parse @param {string} code */

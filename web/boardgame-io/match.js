@@ -9,6 +9,7 @@
 
 import { CreateGameReducer, InitializeGame, ProcessGameConfig } from 'boardgame.io/internal'
 
+import { hasChangedConstants } from './constants.js'
 import { countMathDraws } from './draws.js'
 import { withIds } from './ids.js'
 import { copyOf, pack, unpack } from './pack.js'
@@ -162,11 +163,13 @@ export class Engine {
     // Earlier versions refuse an action by changing nothing.
     const isUnchanged = name === null ? next._undo.length === state._undo.length : next._stateID === state._stateID && kind !== 'plugins'
     if (next.transients?.error || isUnchanged) throw name === null ? nothing() : new Refusal(NOT_ALLOWED)
-    if (kind === 'undo' && this.hasRevealed(match, playerID)) throw new Refusal(REVEALED)
     const kept = this.#keep(next, lastId)
+    if (kind === 'undo' && this.hasRevealed(match, playerID)) throw new Refusal(REVEALED)
     const last = kept._undo.length > 1 && name !== null ? kept._undo.at(-1) : undefined
     // An action without an entry of its own is undone with the one before, and only that one is played again.
     if (last && (drawsOf(next) !== drawn || last.made)) last.isFinal = true
+    // Copies of G share its constants, so a move that changes one cannot be watched.
+    if (last && made && hasChangedConstants()) last.isFinal = true
     if (last && made) last.made ??= made
     return { match: kept, entries: next.deltalog ?? [], gameover: next.ctx.gameover }
   }
@@ -214,7 +217,9 @@ export class Engine {
     for (const { name, playerView: filter } of this.game.plugins ?? []) {
       if (filter) Object.assign(filtered, { [name]: { data: filter({ G, ctx, game: this.game, data: plugins[name]?.data, playerID }) } })
     }
-    return { G: shown, ctx, plugins: filtered }
+    const view = { G: shown, ctx, plugins: filtered }
+    // Other copies of the position share its constants.
+    return hasChangedConstants() ? copyOf(view) : view
   }
 
   /** Returns a position without its seed. @param {Position} position @returns {Position} */

@@ -3,6 +3,9 @@
 // Games keep `undefined`, `NaN`, `Infinity` and dates in G, and boardgame.io's own server preserves them in memory. The text
 // therefore lists them beside the JSON.
 
+import { constantOf, numbering, revertConstants, setConstants } from './constants.js'
+import { dataOf, instanceOf, isWhole } from './instances.js'
+
 /** Values in one state. It keeps a move such as `G.cells[1e6] = 1` from making every later move slow. */
 const VALUES_MAX = 50_000
 
@@ -12,10 +15,6 @@ const VALUES_MAX = 50_000
 let prototypes = []
 /** Their places in that list. @type {Map<object, number>} */
 let classOf = new Map()
-/** Static members that are instances of their class, as in an enumeration. A game compares them by identity. @type {object[]} */
-let members = []
-/** Their places in that list, and their first values. One that has changed is no constant. @type {Map<object, { number: number, text: string }>} */
-let constants = new Map()
 /** @type {((text: string) => void) | undefined} */
 let reportLoss
 
@@ -23,23 +22,15 @@ let reportLoss
  * Makes a state keep each `Map`, `Set` and instance of these classes. Functions and other methods are then left out and
  * reported: a move that calls one fails, but most games never do, because their clients get only JSON.
  * @param {Function[]} classes
+ * @param {object[]} made The instances that the game has made while it loaded.
  * @param {(text: string) => void} report
  */
-export function keepInstances(classes, report) {
+export function keepInstances(classes, made, report) {
   prototypes = [Object, Array, Map, Set, ...classes].map(it => it.prototype).filter(it => it && !(it instanceof Date))
   classOf = new Map(prototypes.map((it, at) => [it, at]))
-  members = classes.flatMap(owner =>
-    Object.values(Object.getOwnPropertyDescriptors(owner)).flatMap(({ value }) => (value instanceof owner ? [value] : [])),
-  )
-  constants = new Map(members.map((it, number) => [it, { number, text: textOf(it) }]))
+  setConstants(made, prototype => classOf.has(prototype))
   reportLoss = report
 }
-
-/** Returns a text that changes with an object's own fields. @param {object} object */
-const textOf = object =>
-  Object.entries(object)
-    .map(([key, value]) => `${key}:${Object(value) === value ? Object.keys(value).length : String(value)}`)
-    .join()
 
 /** @param {string} text @param {boolean} isSilent Whether the game would go on with a wrong value. */
 function lose(text, isSilent) {
@@ -54,32 +45,6 @@ function membersOf(prototype) {
   return [...own, ...membersOf(Object.getPrototypeOf(prototype))]
 }
 
-/** @param {unknown} object */
-const isCollection = object => object instanceof Map || object instanceof Set || Array.isArray(object)
-/** @param {any} instance */
-const dataOf = instance => (isCollection(instance) ? [...instance] : { ...instance })
-
-/** Whether `dataOf` has all of its own values. @param {any} object */
-function isWhole(object) {
-  if (isCollection(object)) return Object.keys(object).length <= (Array.isArray(object) ? object.length : 0)
-  return Object.values(Object.getOwnPropertyDescriptors(object)).every(
-    ({ get, enumerable, value }) => !get && (enumerable || typeof value === 'function'),
-  )
-}
-
-/** @param {any} prototype @param {any} data */
-function instanceOf(prototype, data) {
-  const Collection = /** @type {any[]} */ ([Map, Set]).find(it => prototype === it.prototype || prototype instanceof it)
-  return Object.setPrototypeOf(Collection ? new Collection(data) : data, prototype)
-}
-
-/** Without a placeholder, a key whose value is `undefined` would lose its place among the others. @this {any} @param {string} key @param {unknown} value */
-function storedValue(key, value) {
-  const held = this[key]
-  if (constants.has(held) && constants.get(held)?.text === textOf(held)) return null
-  return typeof held === 'object' && held !== null && classOf.has(Object.getPrototypeOf(held)) ? dataOf(held) : (value ?? null)
-}
-
 /** Returns a value as text. Throws if it contains something that cannot be kept. @param {object} root @returns {string} */
 export function pack(root) {
   let left = VALUES_MAX
@@ -91,6 +56,8 @@ export function pack(root) {
   let instances
   /** The instances on the path. A move changes what they hold in place, so its identity matters too. @type {object[]} */
   const holders = []
+  /** @type {ReturnType<typeof numbering> | undefined} */
+  let numberOf
   /** @param {number} values */
   function count(values) {
     if ((left -= values) < 0) throw new RangeError(`the state has more than ${VALUES_MAX} values`)
@@ -98,8 +65,9 @@ export function pack(root) {
   /** Returns how to restore an instance, or an object inside one. @param {object} object @param {number} known */
   function visitKept(object, known) {
     instances ??= new Map()
-    const [earlier, constant, before] = [instances.get(object), constants.get(object), left]
-    if (constant && constant.text === textOf(object)) return `!${constant.number}`
+    numberOf ??= numbering()
+    const [earlier, constant, before] = [instances.get(object), numberOf(object), left]
+    if (constant !== undefined) return `!${constant}`
     // JSON repeats an object in each of its places, so each counts.
     if (earlier) return count(earlier.size) ?? `=${earlier.number}`
     if (holders.includes(object)) lose(`"${path.at(-1)}" contains itself`, true)
@@ -145,24 +113,34 @@ export function pack(root) {
       path.pop()
     }
   }
+  /** Without a placeholder, a key whose value is `undefined` would lose its place among the others. @this {any} @param {string} key @param {unknown} value */
+  function storedValue(key, value) {
+    const held = this[key]
+    if (typeof held !== 'object' || held === null || !classOf.has(Object.getPrototypeOf(held))) return value ?? null
+    return numberOf?.(held) === undefined ? dataOf(held) : null
+  }
   visit(root)
   const needsReplacer = instances || special.some(([, value]) => value === 'undefined')
   return JSON.stringify([root, special], needsReplacer ? storedValue : undefined)
 }
 
-/** Returns a new copy of a packed value. @param {string} text @returns {any} */
+/** Returns a new copy of a packed value. It reverts the constants, so first pack what the game has changed. @param {string} text @returns {any} */
 export function unpack(text) {
   const [root, special] = /** @type {[any, Special[]]} */ (JSON.parse(text))
   /** @type {object[]} */
   const instances = []
+  /** @type {object[]} */
+  const constants = []
   // An instance comes after all that it holds.
   for (const [path, value] of special) {
     const [parent, key] = [path.slice(0, -1).reduce((object, key) => object[key], root), path[path.length - 1]]
     const number = Number(value.slice(1))
     if (value[0] === '#') instances.push((parent[key] = instanceOf(prototypes[number], parent[key])))
-    else if (value[0] === '=' || value[0] === '!') parent[key] = (value[0] === '=' ? instances : members)[number]
+    else if (value[0] === '=') parent[key] = instances[number]
+    else if (value[0] === '!') constants.push((parent[key] = constantOf(number)))
     else parent[key] = value === 'undefined' ? undefined : value[0] === '@' ? new Date(number) : Number(value)
   }
+  revertConstants(constants)
   return root
 }
 

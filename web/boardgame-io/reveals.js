@@ -5,6 +5,7 @@
 
 import { CreateGameReducer } from 'boardgame.io/internal'
 
+import { revertConstants } from './constants.js'
 import { copyOf } from './pack.js'
 import { TAKES_CONTEXT } from './version.js'
 
@@ -238,7 +239,7 @@ export function changesSight(before, after, see) {
   function shownOf(position, filler, distance) {
     const G = copyOf(position)
     /** @param {string[]} path @param {unknown} value */
-    const put = (path, value) => Object.assign(partAt(G, path.slice(0, -1)), { [path[path.length - 1]]: value })
+    const put = (path, value) => Reflect.set(partAt(G, path.slice(0, -1)), path[path.length - 1], value)
     const isLike = (/** @type {string[]} */ path) => filler === MARK || typeof partAt(G, path) === typeof filler
     const filled = kept.filter(isLike)
     for (const path of filled) put(path, filler)
@@ -247,6 +248,7 @@ export function changesSight(before, after, see) {
       const view = see(G)
       return filled.map(path => partAt(view, path) === filler).join()
     } catch {
+      revertConstants()
       return null
     }
   }

@@ -34,10 +34,13 @@ export function toMatchRules(game, { minor, spectators }) {
   /** @type {Set<string>} */
   const warned = new Set()
   const warnOnce = (/** @type {string} */ text) => warned.has(text) || warned.size >= WARNINGS_MAX || (warned.add(text), console.warn(text))
-  // classes.js has made the list. A class that a later call defines is not the same in each process.
-  const classes = Reflect.get(globalThis, 'serverv2Classes') ?? []
-  Reflect.set(globalThis, 'serverv2Classes', { push() {} })
-  keepInstances(classes, text => warnOnce(`the stored state loses functions, and the methods of a class in a function: ${text}`))
+  // classes.js has made the lists. What a later call adds would not be the same in each process.
+  const [classes, made] = ['serverv2Classes', 'serverv2Instances'].map(name => {
+    const list = Reflect.get(globalThis, name) ?? []
+    Reflect.set(globalThis, name, { push() {} })
+    return list
+  })
+  keepInstances(classes, made, text => warnOnce(`the stored state loses functions, and the methods of a class in a function: ${text}`))
 
   /** Returns the position that a spectator may see, if any. @param {Match} match @param {(playerID: string) => string} seen @param {FindSecret} findSecret */
   function guarded(match, seen, findSecret) {

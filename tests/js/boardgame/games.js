@@ -1,19 +1,32 @@
-// Games for every version of boardgame.io. `Market` has secrets, stages, events, undo, redacted moves and dice.
+// Games for every version of boardgame.io. `Market` has secrets, stages, events, undo, redacted moves, dice and constants.
 
 import market, { any } from './market.js'
 
 const say = any(({ G, ctx }, text) => void G.said.push([ctx.turn, text]))
+
+class Tone {
+  constructor(name) {
+    this.name = name
+  }
+}
+const TONES = ['calm', 'loud', 'shrill'].map(name => new Tone(name))
+
+/** It finds an instance by its identity. */
+const retort = any(({ G, ctx }, text) => {
+  G.tone = TONES[(TONES.indexOf(G.tone) + 1) % TONES.length]
+  G.said.push([ctx.turn, text])
+})
 
 export const Market = {
   ...market,
   minPlayers: 2,
   maxPlayers: 4,
   validateSetupData: data => (data?.isBad ? 'Die Würfel fehlen' : undefined),
-  setup: (first, setupData) => ({ ...market.setup(first), said: [], setupData }),
+  setup: (first, setupData) => ({ ...market.setup(first), said: [], tone: TONES[0], setupData }),
   moves: {
     ...market.moves,
     say,
-    interject: { move: say, client: false, ignoreStaleStateID: true },
+    interject: { move: retort, client: false, ignoreStaleStateID: true },
     fail: { move: () => JSON.parse('no JSON'), client: false },
   },
 }

@@ -149,6 +149,47 @@ test('instances in G keep their classes and their identity, also in another proc
   assert.deepEqual([G.facts, G.hand.deck, warnings], [[18, 14, true, true, true, 2, true], ['rank 7', 'rank 9'], []])
 })
 
+test("a module's instances keep their identity in G, and a match that changes one does not change it for the others", async () => {
+  const game = `class Suit { constructor(name) { Object.assign(this, { name, bonus: () => name.length }); Object.freeze(this) } }
+    class Trump extends Suit {}
+    function Old() { 'use strict'; this.tags = ['old'] }
+    class Deck { cards = [SUITS.red, 2, 3]; seen = new Set(); owners = new Map() }
+    const SUITS = { red: new Suit('red'), star: new Trump('star') }
+    const [OLD, DECK] = [new Old(), new Deck()]
+    const POINTS = new Map([[SUITS.red, 1], [SUITS.star, 5]])
+    function draw({ G }, then) {
+      G.deck.seen.add(G.deck.cards.pop())
+      G.deck.owners.set('ann', 1)
+      G.deck.isUsed = true
+      if (then === 'fail') throw new Error('no')
+      if (then === 'show') G.shown = G.deck.cards
+    }
+    function look({ G }) {
+      const { cards, seen, owners, isUsed = false } = G.deck
+      G.same = [POINTS.get(G.suits[1]), G.suits[0].bonus(), G.old === OLD, cards[0] === SUITS.red, G.deck === DECK]
+      G.left = [cards.length, seen.size, owners.size, isUsed, DECK.cards.length]
+    }
+    export default { setup: () => ({ suits: Object.values(SUITS), old: OLD, deck: DECK }), moves: { draw, look },
+      playerView: ({ G }) => (G.old.tags.pop(), G) }`
+  const { packs, warnings } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
+  const [match, other] = [await localMatch(packs[0]), await localMatch(packs[0])]
+  const untouched = match.state
+  async function look(where, state) {
+    where.state = state
+    const { G } = (await where.send(0, 'MAKE_MOVE', 'look')).views[0]
+    return [G.same, G.left, G.old.tags]
+  }
+  const first = [[5, 3, true, true, true], [3, 0, 0, false, 3], []]
+  assert.deepEqual([await look(other, untouched), warnings], [first, []])
+  for (const then of ['', 'show', 'fail', '']) {
+    match.state = untouched
+    const drawn = match.send(0, 'MAKE_MOVE', 'draw', [then])
+    if (then === 'fail') await assert.rejects(drawn)
+    else assert.deepEqual(await drawn.then(() => look(match, match.state)), [[5, 3, true, true, false], [2, 1, 1, true, 3], []], then)
+    assert.deepEqual(await look(match, untouched), first, then)
+  }
+})
+
 test('G loses functions with a warning, but a move fails if it would lose a getter', async () => {
   const game = `export default { setup: () => ({ rank: 7, score() {} }), moves: {
     raise({ G }) { G.rank++ },
@@ -184,6 +225,27 @@ test('an undo may take back the use of a public instance, but not of what a gett
     const match = await localMatch(pack)
     await match.send(0, 'MAKE_MOVE', move)
     assert.match((await match.send(0, 'UNDO')).refused ?? 'undone', move === 'step' ? /undone/ : /hidden/, move)
+  }
+})
+
+test("an undo finds the secrets of a module's instances, and leaves those as they were", async () => {
+  const game = `class Card { constructor(face) { this.face = face } }
+    const [ACE, SIX, PILE] = [new Card('ace'), Object.freeze(new Card('six')), new Card('down')]
+    export default { disableUndo: false,
+      setup: () => ({ hidden: ACE, six: SIX, pile: PILE, open: null }),
+      playerView: ({ G }) => ((G.hidden.face = null), G),
+      moves: {
+        lay({ G }) { G.open = G.six === SIX ? SIX : null },
+        peek({ G }) { G.open = G.hidden.face },
+        turn({ G }) { if (G.pile.face === 'down') G.pile.face = 'up'; else G.open = G.hidden.face },
+      } }`
+  const [pack] = (await buildSite(site({ 'server.js': SERVER, 'game.js': game }))).packs
+  const match = await localMatch(pack)
+  const first = match.state
+  for (const [move, open, outcome] of [['lay', { face: 'six' }, /undone/], ['peek', 'ace', /hidden/], ['turn', null, /hidden/], ['peek', 'ace', /hidden/]]) {
+    match.state = first
+    assert.deepEqual((await match.send(0, 'MAKE_MOVE', move)).views[0].G.open, open, move)
+    assert.match((await match.send(0, 'UNDO')).refused ?? 'undone', outcome, move)
   }
 })
 
