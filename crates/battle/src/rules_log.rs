@@ -29,7 +29,7 @@ fn is_for_author() -> bool {
 
 /// Whether the console output would be dropped.
 pub(crate) fn is_muted() -> bool {
-    !is_for_author() && !tracing::enabled!(Level::DEBUG)
+    !is_for_author() && !tracing::enabled!(target: "console", Level::DEBUG)
 }
 
 /// Returns what the log may have of an error's text. An exception's message and any quoted value follow a colon, and the

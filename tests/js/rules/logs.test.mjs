@@ -28,8 +28,8 @@ const packWith = (replicate, engine) =>
   writeFiles({ 'pack.json': JSON.stringify({ id: 'words', rules: 'rules.js', engine }), 'rules.js': rulesWith(replicate) })
 
 /** @param {import('node:test').TestContext} t @param {'dev' | 'run'} mode @param {string} PACKS_DIR */
-async function serve(t, mode, PACKS_DIR) {
-  const [env, address] = [{ ...PATIENT, PACKS_DIR, NODEJS_PATHS: process.execPath, LOG_FORMAT: 'json' }, `127.0.0.1:${(await freePorts(1))[0]}`]
+async function serve(t, mode, PACKS_DIR, more = {}) {
+  const [env, address] = [{ ...PATIENT, PACKS_DIR, NODEJS_PATHS: process.execPath, LOG_FORMAT: 'json', ...more }, `127.0.0.1:${(await freePorts(1))[0]}`]
   const args = ['run', '--port', '0', '--data-dir', temporary()]
   const node = mode === 'dev' ? devNode(env) : new Node(args, { ...memberSettings(1, address, [`1=${address}`]), ...env })
   t.after(() => node.kill())
@@ -69,6 +69,12 @@ test('in production, a failed battle is logged with its place, and without the o
   const [{ game, function: name, source, fault }] = failuresOf(node)
   assert.deepEqual([game, name, source, fault], ['words', 'choose', 'rules.js:9', 'RangeError'])
   assert.deepEqual(node.lines('a secret'), [])
+})
+
+test('in production, a directive asks for the output alone', async t => {
+  const node = await serve(t, 'run', packWith('choices', 'quickjs'), { LOG_LEVEL: 'info,console=debug' })
+  await (await talk(node))('one')
+  await until('the output', () => node.lines('said one').length > 0)
 })
 
 test('in production, a warning does not quote what the rules have returned', async t => {
