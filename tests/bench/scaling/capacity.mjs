@@ -40,7 +40,7 @@ export async function saturate(nodes, battles, seconds) {
   isStopped = true
   await playing
   const coresOf = (/** @type {'all' | 'rules'} */ part) => to.used.map((it, at) => (it[part] - from.used[at][part]) / (to.at - from.at))
-  return { rate: (1_000 * (to.moves - from.moves)) / (to.at - from.at), cores: coresOf('all'), rules: coresOf('rules'), runsPerMove: runs(nodes) / moves }
+  return { rate: (1_000 * (to.moves - from.moves)) / (to.at - from.at), cores: coresOf('all'), rules: coresOf('rules'), moves }
 }
 
 /** @param {import('./options.mjs').Options} options @returns {Promise<import('./plot.mjs').Series[]>} */
@@ -59,7 +59,8 @@ export async function capacity(options) {
       const results = await withClusters(sizes.map(size => ({ size, env })), async clusters => {
         const started = await Promise.all(clusters.map(nodes => Battle.startAll(atRandom(nodes, count, battles))))
         for (const [at, node] of clusters.flat().entries()) confine(node, groups[at])
-        return await Promise.all(clusters.map((nodes, at) => saturate(nodes, started[at], seconds)))
+        const loads = await Promise.all(clusters.map((nodes, at) => saturate(nodes, started[at], seconds)))
+        return loads.map((it, at) => ({ ...it, runsPerMove: runs(clusters[at]) / it.moves }))
       })
       series.push({ name: `${mode}, ${count} seats`, points: results.map((it, at) => [sizes[at], it.rate / results[0].rate]) })
       for (const { rate, cores, rules, runsPerMove } of results) {

@@ -17,10 +17,14 @@ export const END_REASON = 'low_card'
 const END = `({ pile, moves }) => (moves >= 60 || (moves >= 10 && pile[0] < 3) ? { winner: moves % 2, reason: '${END_REASON}' } : null)`
 
 /** The setting with which `runs` works. */
-export const LOG_RUNS = { LOG_LEVEL: 'info,serverv2_battle::scripted=debug' }
+export const LOG_RUNS = { LOG_LEVEL: 'info,console=debug' }
 
-/** Returns how often the nodes have run a step that has loops. @param {import('./clusters.mjs').Node[]} nodes */
-export const runs = nodes => sum(nodes.map(node => node.lines(RUN_LINE).length))
+/** Returns how often the nodes have run a step that has loops. Call it after a move. @param {import('./clusters.mjs').Node[]} nodes */
+export function runs(nodes) {
+  const count = sum(nodes.map(node => node.lines(RUN_LINE).length))
+  if (count === 0) throw new Error(`no node has logged "${RUN_LINE}" with LOG_LEVEL=${LOG_RUNS.LOG_LEVEL}`)
+  return count
+}
 
 /**
  * Writes the pack, with the rule sets `of_2` to `of_8`, and returns its directory.
