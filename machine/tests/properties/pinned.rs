@@ -18,7 +18,7 @@ use sha2::{Digest as _, Sha256};
 use crate::log::{Log, State};
 
 const DIRECTORY: &str = "testdata/pinned";
-const VERSIONS: [&str; 2] = ["0.5.0", "0.6.0"];
+const VERSIONS: [&str; 3] = ["0.5.0", "0.6.0", "0.7.0"];
 const LOGS: u64 = 200;
 /// Number of entries in a part of a log.
 const PART: usize = 32;
