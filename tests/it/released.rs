@@ -21,7 +21,7 @@ use crate::tokens::verify;
 const BACKEND_SECRET: &str = "backend-secret-0123456789abcdef0123456789";
 
 /// The release whose data is at the lowest feature level that is served. That of earlier ones has to be raised.
-const PREVIOUS_RELEASE: &str = "fc83e7a";
+const PREVIOUS_RELEASE: &str = "117f915";
 
 /// Settings with long lifetimes, so that nothing in the stored data expires.
 const SETTINGS: [(&str, &str); 9] = [
@@ -71,35 +71,35 @@ fn as_in_javascript(value: Value) -> Value {
     }
 }
 
-/// Starts a node on released data, which must reach level 14 by itself. If `is_killed`, a first process dies when that
+/// Starts a node on released data, which must reach level 15 by itself. If `is_killed`, a first process dies when that
 /// raise is committed.
 async fn open(server: &mut Server, stored: &Path, is_killed: bool) {
     let name = stored.file_name().expect("a fixture has a name").to_string_lossy();
     if is_killed && !name.starts_with(PREVIOUS_RELEASE) {
-        server.set_env("FAILPOINTS", "committed=return(raise-level 14)");
+        server.set_env("FAILPOINTS", "committed=return(raise-level 15)");
         server.start_again();
         assert_eq!(server.wait_for_exit().await.code(), None, "{name} aborts at the raise");
         server.set_env("FAILPOINTS", "");
     }
     server.restart().await;
-    assert_level(server, 14).await;
+    assert_level(server, 15).await;
 }
 
 async fn upgrade(server: &Server) {
     let text = success_output(&run_cli(server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("from 14 to 15"), "{text}");
+    assert!(text.contains("from 15 to 16"), "{text}");
 }
 
 /// Like [`upgrade`], but the node dies when the raise is committed, and is started again.
 async fn upgrade_and_die(server: &mut Server) {
     server.kill9();
-    server.set_env("FAILPOINTS", "committed=return(raise-level 15)");
+    server.set_env("FAILPOINTS", "committed=return(raise-level 16)");
     server.restart().await;
     run_cli(server, &["cluster", "upgrade"]).await;
     server.wait_for_exit().await;
     server.set_env("FAILPOINTS", "");
     server.restart().await;
-    assert_level(server, 15).await;
+    assert_level(server, 16).await;
 }
 
 async fn assert_level(server: &Server, level: u32) {

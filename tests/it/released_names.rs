@@ -13,10 +13,7 @@ use serde_json::Value;
 use crate::harness::process::binary;
 
 /// The list and its length, so that deleting a line from it fails too.
-const LIST: (&str, usize) = ("tests/released/fc83e7a/offered.txt", 2245);
-
-/// The names that this version has removed. The changelog has a step for each.
-const REMOVED: [&str; 2] = ["LIST_PRIVATE_BATTLES", "--list-private-battles"];
+const LIST: (&str, usize) = ("tests/released/117f915/offered.txt", 2421);
 
 fn read(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
@@ -60,7 +57,6 @@ fn every_released_name_is_still_offered() {
     let list = read(LIST.0);
     assert_eq!(list.lines().count(), LIST.1, "the list must not change");
     let is_offered = |line: &str| match line.split_once(' ') {
-        _ if REMOVED.iter().any(|name| has_word(line, name)) => true,
         Some(("command", command)) => help_has(command, "Usage"),
         Some(("flag", flag)) => flag.rsplit_once(' ').is_some_and(|(of, it)| help_has(of, it)),
         Some(("setting", name)) => help_has("run", name),

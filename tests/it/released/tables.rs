@@ -1,5 +1,7 @@
 //! Released battles of four seats continue, in both replication modes and both engines.
 
+use std::process::Command;
+
 use serde_json::{Value, json};
 
 use super::{
@@ -25,7 +27,9 @@ async fn tables_that_replicate_their_state_continue() {
 #[ignore = "requires Node.js 20: make mixed"]
 async fn tables_in_nodejs_continue() {
     let node = std::env::var("NODEJS_20").expect("NODEJS_20 names an executable");
-    assert_tables_continue("node", || Server::with("NODEJS_PATHS", &node)).await;
+    let own = Command::new("node").args(["-p", "process.execPath"]).output().expect("run node");
+    let both = format!("{node},{}", String::from_utf8_lossy(&own.stdout).trim());
+    assert_tables_continue("node", || Server::with("NODEJS_PATHS", &both)).await;
 }
 
 async fn assert_tables_continue(rules: &str, options: impl Fn() -> Options) {
