@@ -26,7 +26,7 @@ SHARE ?=
 RUNNER = $(WITH_SERVER) node tests/js/runner/main.mjs
 
 # The release from which `make mixed` upgrades.
-PREVIOUS ?= fc83e7a
+PREVIOUS ?= 117f915
 # An executable of Node.js 20, in which `make mixed` continues released battles; installed with micromamba if empty.
 NODEJS_20 ?=
 

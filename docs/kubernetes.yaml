@@ -83,8 +83,8 @@ spec:
             matchLabels: { app: serverv2 }
       containers:
         - name: serverv2
-          # The image in your registry, such as registry.example/serverv2:0.7.0.
-          image: serverv2:0.7.0
+          # The image in your registry, such as registry.example/serverv2:0.8.0.
+          image: serverv2:0.8.0
           ports:
             - { name: http, containerPort: 8102 }
             - { name: peers, containerPort: 18102 }

@@ -14,7 +14,7 @@ use serverv2_base::system::child::EXIT_WITH_STDIN_FLAG;
 use serverv2_base::system::output;
 use serverv2_base::system::output::print_error;
 use serverv2_battle::scripted;
-use serverv2_config::{self as config, Mode, REMOVED, SECRET_FILES, SETTINGS, Settings, Sources};
+use serverv2_config::{self as config, Mode, SECRET_FILES, SETTINGS, Settings, Sources};
 use serverv2_node::server::shutdown::StopSignal;
 use serverv2_node::server::telemetry;
 
@@ -301,11 +301,7 @@ fn with_settings(mode: Mode, command: Command) -> Command {
             .hide_short_help(true)
             .help_heading(section.unwrap_or_default())
     });
-    // Accepted here, so that the error names the upgrade step.
-    let removed = REMOVED.iter().map(|it| {
-        Arg::new(it.name).long(it.flag).hide(true).num_args(0..=1).default_missing_value("true")
-    });
-    let command = command.arg(config).arg(exit_with_stdin).args(flags).args(files).args(removed);
+    let command = command.arg(config).arg(exit_with_stdin).args(flags).args(files);
     command.after_help("Use --help to list all settings.").after_long_help("")
 }
 
@@ -381,7 +377,6 @@ fn given(flags: &ArgMatches) -> BTreeMap<&'static str, String> {
     let names = SETTINGS.iter().map(|setting| setting.name);
     names
         .chain(SECRET_FILES.iter().map(|file| file.name))
-        .chain(REMOVED.iter().map(|it| it.name))
         .filter_map(|name| Some((name, flags.get_one::<String>(name)?.clone())))
         .collect()
 }

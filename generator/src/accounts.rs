@@ -103,11 +103,9 @@ impl Draw<'_> {
             address: self.or_wrong(self.of(["10.0.0.0", "10.0.0.0", "10.0.0.1"]), &long).into(),
             client_chose_id: !self.one_in(3),
             authenticated: !self.one_in(6),
-            token_expires: Added(
-                (self.machine.has_witnesses() && self.one_in(2)).then_some(expiry),
-            ),
+            token_expires: Added((self.has_defaults() && self.one_in(2)).then_some(expiry)),
             replaces: Added(
-                (self.machine.has_witnesses() && self.one_in(4)).then(|| id(self.of(["k0", "k1"]))),
+                (self.has_defaults() && self.one_in(4)).then(|| id(self.of(["k0", "k1"]))),
             ),
         }
     }

@@ -53,7 +53,7 @@ impl Draw<'_> {
         let choice =
             Reading::Choice { used_ms: self.ms(), allowance_ms: self.ms() as u32, after: 1 };
         let reading = self.of([None, Some(choice), Some(Reading::Exhausted)]);
-        Added(reading.filter(|_| self.machine.has_witnesses() || self.errs()))
+        Added(reading.filter(|_| self.has_defaults() || self.errs()))
     }
 
     pub(crate) fn append_input(&self) -> Option<AppendInput> {

@@ -21,8 +21,8 @@ use std::sync::Arc;
 
 use serverv2_machine::limits::SEATS_MAX;
 use serverv2_machine::{
-    CheckCode, Command, LATEST_LEVEL, LeaveCorrespondence, Machine, PlayerId, Records,
-    SERVED_LEVEL_MIN, TokenId,
+    CheckCode, Command, DEFAULTS_LEVEL, LATEST_LEVEL, LeaveCorrespondence, Machine, PlayerId,
+    Records, SERVED_LEVEL_MIN, TokenId,
 };
 
 pub use crate::accounts::{emails, mentions};
@@ -158,6 +158,11 @@ impl Draw<'_> {
     /// Returns whether to get the next value wrong. A hostile command has valid values too, to pass the first checks.
     fn errs(&self) -> bool {
         self.is_hostile && self.one_in(3)
+    }
+
+    /// Returns whether the log has reached the level of witnesses and secret ids.
+    fn has_defaults(&self) -> bool {
+        self.machine.level() >= DEFAULTS_LEVEL
     }
 
     fn or_wrong<T>(&self, valid: T, wrong: T) -> T {

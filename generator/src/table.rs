@@ -82,7 +82,7 @@ table! { |d|
         1 SetAccountsLocation = d.accounts_location();
         8 OpenSession = d.internal()?.open_session(d.player());
         8 OpenExternalSession { open: d.external()?.open_session(d.player()), name: d.name() };
-        9 CloseSession = d.socket().map(|(session, socket)| CloseSession { session, socket, grace_ms: d.ms(), was_isolated: Added(d.machine.has_witnesses() && d.one_in(4)), lag_ms: Added(if d.machine.has_witnesses() { d.ms() as u32 } else { 0 }) })?;
+        9 CloseSession = d.socket().map(|(session, socket)| CloseSession { session, socket, grace_ms: d.ms(), was_isolated: Added(d.has_defaults() && d.one_in(4)), lag_ms: Added(if d.has_defaults() { d.ms() as u32 } else { 0 }) })?;
         1 EndSessions { player: d.player(), session: d.of([None, Some(d.session()?.session)]), grace_ms: d.ms() };
         1 SetReports { enabled: !d.one_in(4) };
         6 StoreReport = d.store_report()?;

@@ -81,10 +81,10 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Lowest feature level at which a node serves anybody: the highest of the previous release. Lower ones are only replayed.
-pub const SERVED_LEVEL_MIN: u32 = 14;
+pub const SERVED_LEVEL_MIN: u32 = 15;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 15;
+pub const LATEST_LEVEL: u32 = 16;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -200,5 +200,8 @@ pub(crate) const EPOCH_LEVEL: u32 = 14;
 /// From this level on, the coordinator of a scripted battle is its owner, which alone runs its steps.
 pub(crate) const OWNER_LEVEL: u32 = 14;
 
-/// From this level on, the defaults that need all nodes are in force. docs/upgrade.md lists them.
+/// From this level on, guests have secret ids, clocks have witnesses, and a cluster has several games.
 pub const DEFAULTS_LEVEL: u32 = 15;
+
+/// From this level on, the safeguards that need all nodes are in force. docs/upgrade.md lists them.
+pub const SAFEGUARDS_LEVEL: u32 = 16;

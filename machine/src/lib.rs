@@ -186,7 +186,7 @@ pub use ids::{
     PrivateRoomCode, RequestId, RoomId, RuleSetId, SessionId, SessionKey, SocketId, TokenId,
 };
 pub use inventory::Inventory;
-pub use levels::{DEFAULTS_LEVEL, FIRST_LEVEL, LATEST_LEVEL, SERVED_LEVEL_MIN};
+pub use levels::{DEFAULTS_LEVEL, FIRST_LEVEL, LATEST_LEVEL, SAFEGUARDS_LEVEL, SERVED_LEVEL_MIN};
 pub use matches::store::{MatchPart, MatchesView};
 pub use matches::{
     Credential, Match, MatchKey, MatchPosition, MatchRejection, MatchSeat, MatchWebhook, SeatProof,

@@ -402,7 +402,7 @@ async fn backup_page_commands_work() {
 
 #[tokio::test]
 async fn upgrade_page_commands_work() {
-    Deployment::formed("14").await.run_all(&blocks(UPGRADE)).await;
+    Deployment::formed("15").await.run_all(&blocks(UPGRADE)).await;
 }
 
 #[tokio::test]

@@ -246,14 +246,6 @@ async fn start_that_is_refused_for_adopted_guests_leaves_the_database_as_it_was(
 }
 
 #[tokio::test]
-async fn public_id_binds_no_address_before_the_upgrade_is_complete() {
-    let old = Server::with("SERVERV2_PRETEND_LEVEL", "14").env("GUEST_AUTH", "secret");
-    let server = old.start().await;
-    let form = json!({"playerId": guest(&server).await, "email": EMAIL, "code": "123456"});
-    post(&server, "email/bind", form, None).await.assert_error(503, "NOT_EVERYWHERE", None);
-}
-
-#[tokio::test]
 async fn node_waits_for_the_database_in_order_to_count_its_guests() {
     let database = Database::fresh().await;
     let mut server =

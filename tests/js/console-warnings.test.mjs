@@ -78,16 +78,16 @@ test('restarts are not counted as elections, but the elections of a leader that 
 })
 
 test('the console shows an upgrade that is not complete, and the guests who have only a public id', async t => {
-  const [{ node, stop }, browser] = await Promise.all([startServer({ SERVERV2_PRETEND_LEVEL: '14' }), startBrowser()])
+  const [{ node, stop }, browser] = await Promise.all([startServer({ SERVERV2_PRETEND_LEVEL: '15' }), startBrowser()])
   t.after(() => browser.close().finally(stop))
   await fetch(`${node.url}/api/v1/auth/create-guest`, { method: 'POST' })
   await node.kill()
-  node.env = { ...node.env, SERVERV2_PRETEND_LEVEL: '15' }
+  node.env = { ...node.env, SERVERV2_PRETEND_LEVEL: '16' }
   await node.start()
   const page = await browser.newPage()
   page.setDefaultTimeout(DEADLINE_MS)
   await page.goto((await node.operate('console')).url)
-  const upgrade = page.getByRole('article').filter({ hasText: /^The upgrade is not complete.*level 14.*cluster upgrade/ })
+  const upgrade = page.getByRole('article').filter({ hasText: /^The upgrade is not complete.*level 15.*cluster upgrade/ })
   await upgrade.waitFor()
   await node.operate('cluster', 'upgrade')
   await upgrade.waitFor({ state: 'detached' })

@@ -197,23 +197,6 @@ test('bots come to a game although a player has waited longer in one that they c
   assert.deepEqual([(await begun(bob)).name, ann.heard('matchSuccess')], ['beetles', []])
 })
 
-test('after an upgrade, the active pack is the only game and keeps its ratings', async t => {
-  const PACKS_DIR = packsOf('acorns', 'beetles')
-  const node = await start(t, { PACKS_DIR, SERVERV2_PRETEND_LEVEL: '14' })
-  await node.cli('cluster', 'activate-pack', 'beetles')
-  const pair = await writers(node, node)
-  await meet(pair)
-  await finish(pair)
-  await restart(node, { SERVERV2_PRETEND_LEVEL: '15' })
-  assert.deepEqual(await games(node), ['default*'])
-  await node.cli('cluster', 'upgrade')
-  assert.deepEqual(await games(node), ['beetles*'])
-
-  await node.cli('cluster', 'activate-pack', 'acorns')
-  const ann = await Writer.at(node, pair[0].account)
-  assert.ok((await rating(node, ann, 'beetles')) > (await rating(node, ann)))
-})
-
 test('data packs are versions of one game, which a single node replaces when its pack is gone', async t => {
   const PACKS_DIR = packsOf('crows')
   for (const id of ['autumn', 'spring']) writeDataPack(PACKS_DIR, id)

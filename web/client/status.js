@@ -29,7 +29,7 @@
  * @property {PrivateRoom} [room]
  * @property {boolean} [wasKicked] Whether `room` is absent because another member has removed the player.
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
- * @property {string} [game] The game of `battle`. A node of version 0.6.0 names none.
+ * @property {string} [game] The game of `battle`.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
  * @property {boolean} [keepsSeats] Whether a player who is away can lose only on time. `awayUntil` is then no deadline.
  * @property {SeatOf<Rules>} [seat] Absent for a spectator.

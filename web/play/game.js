@@ -33,7 +33,7 @@ import { words } from './words.js'
  * @property {Json[]} teams
  * @property {Species[]} [species] Only for the built-in engine.
  * @property {boolean} [hasLook]
- * @property {string | null} [look] Its code. A node of version 0.6.0 sends it in place of `hasLook`.
+ * @property {string | null} [look] Its code, once that has been fetched.
  * @property {boolean} [hasAssets]
  * @property {RuleSet[]} ruleSets
  * @property {boolean} [hasGuests]
@@ -59,10 +59,8 @@ export const listeners = {
  * @param {{ game: string } | { battle: string }} [which]
  */
 export async function fetchGame(which) {
-  const answer = await ask('game', which ?? {})
-  // A node of version 0.6.0 has one game, and puts its name in `id`.
   /** @type {Game | undefined} */
-  const game = answer && !answer.games ? { ...answer, id: 'default', name: answer.id, games: [] } : answer
+  const game = await ask('game', which ?? {})
   if (!game?.hasLook) return game
   const code = game.digest === latest?.digest ? latest.look : await askLook(game.digest)
   return code === undefined ? undefined : (latest = { ...game, look: code })

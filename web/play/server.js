@@ -22,8 +22,8 @@ export const nodes = {
 /** Resolves to a route's JSON, or to undefined if no node can tell now. @param {string} route @param {Record<string, string>} query @returns {Promise<any>} */
 export const ask = (route, query) => load(`play/api/${route}?${new URLSearchParams(query)}`, 'json')
 
-/** Asks what has become of a link. Nodes of version 0.6.0 know a battle only as `game`. @param {'room' | 'invitation' | 'battle'} kind @param {string} id */
-export const askLink = (kind, id) => ask('link', { [kind === 'battle' ? 'game' : kind]: id })
+/** Asks what has become of a link. @param {'room' | 'invitation' | 'battle'} kind @param {string} id */
+export const askLink = (kind, id) => ask('link', { [kind]: id })
 
 /** Resolves to the code of a pack's look, or to undefined if no node has it now. @param {string} digest @returns {Promise<string | undefined>} */
 export const askLook = digest => load(`web/packs/${digest}/look.js`, 'text')

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serverv2_base::text;
 
-use super::{REMOVED, SECRET_FILES, SETTINGS, SettingError};
+use super::{SECRET_FILES, SETTINGS, SettingError};
 
 /// Maximum size of the configuration file.
 pub const FILE_BYTES_MAX: u64 = 1024 * 1024;
@@ -57,10 +57,6 @@ pub(super) fn read(path: &Path, problems: &mut Vec<SettingError>) -> FileSetting
                     other.type_str()
                 ))),
             }
-            continue;
-        }
-        if let Some(removed) = REMOVED.iter().find(|it| it.name.to_ascii_lowercase() == key) {
-            settings.0.insert(removed.name, value.to_string());
             continue;
         }
         let Some(setting) = SETTINGS.iter().find(|setting| setting.file_key() == key) else {

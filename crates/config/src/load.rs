@@ -8,7 +8,7 @@ use super::setting::{InvalidValue, Setting, SettingKind};
 use super::sources::{SourcedValue, Sources, ValueOrigin};
 use super::{
     InvalidSettings, MailProvider, Mode, SETTINGS, Secret, SettingError, Settings,
-    check_constraints, defaults, legacy, normalise, platform, removed, secret_files,
+    check_constraints, defaults, legacy, normalise, platform, secret_files,
 };
 
 /// Loads and validates the settings. On failure, returns all errors.
@@ -18,7 +18,6 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
         None => FileSettings::default(),
         Some(path) => file::read(path, &mut problems),
     };
-    problems.extend(removed::errors(sources, |name| file.get(name).is_some()));
     let mut settings = Settings::blank(mode);
     let (mut given, mut ignored) = (BTreeSet::new(), Vec::new());
     for setting in SETTINGS {
@@ -73,7 +72,6 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
     let ignored = ignored.into_iter().map(|problem: SettingError| problem.0).collect();
     settings.warnings.extend(settings.traces.warnings(ignored, sources));
     settings.warnings.extend(legacy::warnings(sources.env));
-    settings.warnings.extend(removed::log_target_warning(&settings.log_level));
     settings.warnings.extend(super::proxies::warning(&settings.auth.trusted_proxies));
     settings.merge_packs_dirs();
     if mode == Mode::Dev && Path::new("pack.json").is_file() {

@@ -179,9 +179,7 @@ impl From<UpgradeError> for OperatorError {
         let text = error.to_string();
         match error {
             UpgradeError::MemberDown(_) => Self::retryable("NODE_AWAY", text),
-            UpgradeError::OlderBuild { .. } | UpgradeError::OneGame => {
-                Self::new("NODE_OLDER", text)
-            }
+            UpgradeError::OlderBuild { .. } => Self::new("NODE_OLDER", text),
             UpgradeError::EngineMissing(..) => Self::new("NODE_LACKS_ENGINE", text),
             UpgradeError::PackMissing(_) => Self::new("NODE_LACKS_PACK", text),
             UpgradeError::Propose(ProposeError::Rejected(Rejection::UnsupportedByNode)) => {

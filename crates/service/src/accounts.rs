@@ -12,9 +12,9 @@ use std::sync::Arc;
 use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
 use serverv2_machine::{
-    AccessChange, BlockPlayer, ChangeAccess, ClaimGuest, CreatePlayer, DEFAULTS_LEVEL, EndSessions,
-    GuestAccess, Issued, Player, PlayerId, ProtectGuest, Rejection, RenamePlayer, ScopedKey,
-    SecretId, SessionId, SessionKey, has_secret_id, is_open_guest,
+    AccessChange, BlockPlayer, ChangeAccess, ClaimGuest, CreatePlayer, EndSessions, GuestAccess,
+    Issued, Player, PlayerId, ProtectGuest, Rejection, RenamePlayer, ScopedKey, SecretId,
+    SessionId, SessionKey, has_secret_id, is_open_guest,
 };
 use serverv2_stores::accounts::open_guests;
 
@@ -45,11 +45,7 @@ impl Service {
         self.check_guests_enabled()?;
         let auth = &self.settings.auth;
         let has_tokens = wants_token || auth.guests.needs_tokens();
-        let has_secret = !has_tokens && self.issues_secret_ids();
-        if auth.guests == GuestAuth::Unset && !has_tokens && !has_secret {
-            // The guest would be open, and so could not connect.
-            return Err(AccountError::NotUpgraded);
-        }
+        let has_secret = !has_tokens && auth.guests.issues_secret_ids();
         if !wants_token && !has_secret {
             open_guests::allow(&self.cluster).await?;
         }
@@ -124,11 +120,6 @@ impl Service {
 
     fn is_unproven(&self, player: PlayerId) -> bool {
         self.cluster.read(|_, records| GuestAccess::of(records, player).is_unproven).value
-    }
-
-    fn issues_secret_ids(&self) -> bool {
-        self.settings.auth.guests.issues_secret_ids()
-            && self.cluster.read(|machine, _| machine.level()).value >= DEFAULTS_LEVEL
     }
 
     /// Gives a player a new secret id. A retry with the same key gets the same one.

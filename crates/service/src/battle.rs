@@ -143,7 +143,7 @@ impl Service {
         input: Input,
         wait: Option<Wait>,
     ) {
-        let reading = Added(wait.as_ref().and_then(Wait::reading));
+        let reading = Added(wait.as_ref().map(Wait::reading));
         let (host, counts) = (self.host.clone(), matches!(input, Input::Surrender(_)));
         let command =
             AppendInput { session: req.socket.session.clone(), room, input, reading }.into();

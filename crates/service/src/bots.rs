@@ -261,7 +261,7 @@ impl Bot {
         // Without a valid choice, the bot lets its time run out.
         let Some(selection) = selection.await.ok()? else { return Some(()) };
         let input = Input::Select(seat, selection.to_log().into());
-        let reading = Added(wait.as_ref().and_then(Wait::reading));
+        let reading = Added(wait.as_ref().map(Wait::reading));
         propose(
             &service.cluster,
             AppendInput { session: self.session.clone(), room, input, reading },

@@ -189,11 +189,9 @@ impl Service {
 
     fn opening_of(&self, socket: &Client) -> OpenSession {
         let known = self.cluster.read(|machine, _| {
-            let current = machine.session(&socket.session).map_or(&socket.id, |it| it.socket);
-            machine.has_witnesses().then(|| current.clone())
+            machine.session(&socket.session).map_or(&socket.id, |it| it.socket).clone()
         });
-        let token =
-            socket.token.as_ref().filter(|_| known.value.is_some() && socket.secret.is_none());
+        let token = socket.token.as_ref().filter(|_| socket.secret.is_none());
         OpenSession {
             session: socket.session.clone(),
             socket: socket.id.clone(),
@@ -201,7 +199,7 @@ impl Service {
             client_chose_id: socket.client_chose_id,
             authenticated: socket.is_proven(),
             token_expires: Added(token.map(|it| WallTime(it.expires_ms))),
-            replaces: Added(known.value),
+            replaces: Added(Some(known.value)),
         }
     }
 
@@ -241,13 +239,12 @@ impl Service {
 
     /// Commits `CloseSession`, retrying as needed. Otherwise the session would stay open for the life of this process.
     async fn close_session(&self, socket: &Client, was_isolated: bool, lag_ms: u32) {
-        let has_witnesses = self.cluster.read(|machine, _| machine.has_witnesses()).value;
         let command = CloseSession {
             session: socket.session.clone(),
             socket: socket.id.clone(),
             grace_ms: self.grace_ms().max(if was_isolated { NODE_LOSS_GRACE_MIN_MS } else { 0 }),
-            was_isolated: Added(was_isolated && has_witnesses),
-            lag_ms: Added(if has_witnesses { lag_ms } else { 0 }),
+            was_isolated: Added(was_isolated),
+            lag_ms: Added(lag_ms),
         };
         loop {
             match self.cluster.propose(command.clone(), None).await {

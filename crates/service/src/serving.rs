@@ -42,8 +42,7 @@ pub(crate) async fn hold_absent_seats(service: Weak<Service>, delivered: watch::
         let Some(service) = service.upgrade() else { return };
         let Service { cluster, accounts, .. } = &*service;
         let now = WallTime(random::wall_ms());
-        let absent = cluster
-            .read(|it, _| it.absent_player(cluster.node(), now).filter(|_| it.has_witnesses()));
+        let absent = cluster.read(|it, _| it.absent_player(cluster.node(), now));
         let Some(player) = absent.value else { continue };
         let limit = Duration::from_millis(LOOKUP_TIMEOUT_MS.into());
         if !matches!(timeout(limit, accounts.player(player)).await, Ok(Ok(_)))

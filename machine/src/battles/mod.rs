@@ -30,7 +30,7 @@ use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::levels::{OWNER_LEVEL, PRESENCE_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, TABLES_LEVEL};
 use crate::limits::{
-    ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, PAUSES_MAX, ROOM_AGE_MAX_MS, for_seats,
+    ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, ROOM_AGE_MAX_MS, for_seats,
 };
 use crate::private_rooms::PrivateRoomChanged;
 use crate::queues::BattleMode;
@@ -292,35 +292,6 @@ impl Machine {
             ratings::RatingsWriter(ctx.records).rate(&ended);
         }
         None
-    }
-
-    /// Appends an [`Input::Pause`] for a seat of a live scripted battle.
-    pub(crate) fn pause_clocks(
-        &mut self,
-        ctx: &mut ApplyContext<'_>,
-        (id, seat): (RoomId, Seat),
-        ms: u32,
-    ) -> Result<(), Rejection> {
-        let room = self.rooms.get(id).ok_or(Rejection::RoomUnknown)?;
-        if !room.is_live() || room.is_forfeited() {
-            return Err(Rejection::BattleOver);
-        }
-        let pause_of_seat = |input: &Input| match *input {
-            Input::Pause { seat: paused_seat, ms } if paused_seat == seat => Some(ms),
-            _ => None,
-        };
-        let earlier: Vec<u32> =
-            room.inputs.iter().filter_map(|it| pause_of_seat(&it.input)).collect();
-        // A pause that has started can always be ended, but only once.
-        let is_allowed = match ms {
-            0 => earlier.last().is_some_and(|last| *last > 0),
-            _ => earlier.len() < PAUSES_MAX && !self.has_witnesses(),
-        };
-        let can_pause = room.setup.pack.is_scripted() && !room.is_correspondence();
-        if !is_allowed || !can_pause || room.seats.get(seat).is_none() {
-            return Err(Rejection::InputInvalid);
-        }
-        self.append(ctx, id, Input::Pause { seat, ms }).map(drop)
     }
 
     /// Appends an input and returns its number. Exceeding the input limit aborts the battle.

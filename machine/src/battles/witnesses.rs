@@ -232,7 +232,7 @@ impl Machine {
     pub fn has_duties(&self, node: NodeId) -> bool {
         let is_here = |key: &SessionKey| self.sessions.get(key).is_some_and(|it| it.node == node);
         let mut rooms = self.timed_rooms(self.rooms.ids_after(None));
-        self.has_witnesses()
+        !self.replays_pauses()
             && (self.coordinated_rooms(node).next().is_some()
                 || self.nodes.get(node).is_some_and(|it| it.served.is_awaited)
                 || rooms.any(|(_, room)| room.seats.iter().any(|it| is_here(&it.session))))
@@ -270,7 +270,7 @@ impl Machine {
         node: NodeId,
         now: LogTime,
     ) -> Option<u64> {
-        let witness = self.witness(id, seat).filter(|it| *it != node && self.has_witnesses())?;
+        let witness = self.witness(id, seat).filter(|it| *it != node && !self.replays_pauses())?;
         let (_, room) = self.timed_rooms([id].into_iter()).next()?;
         let Served { at, behind_ms, .. } = *self.nodes.get(witness)?.served;
         let silent_ms = now.ms_since(at.max(room.setup.at));
@@ -305,7 +305,7 @@ impl Machine {
     /// about to end. A choice may have been lost with that node.
     pub(crate) fn excuse_correspondence(&mut self, ctx: &mut ApplyContext<'_>, key: &SessionKey) {
         let Some((id, seat)) = self.rooms.live_seat(key) else { return };
-        let row = CorrespondenceView::new(ctx.records).get(id).filter(|_| self.has_witnesses());
+        let row = CorrespondenceView::new(ctx.records).get(id).filter(|_| !self.replays_pauses());
         let deadline = row.and_then(|it| it.turn.deadlines[seat]);
         if deadline.is_some_and(|at| at <= ctx.now.plus_ms(HOLD_MS.into()))
             && self.rooms.get(id).is_some_and(Room::has_room_for_excuse)
@@ -335,7 +335,7 @@ impl Machine {
             room.has_room_for_excuse()
                 && !(is_provoked && room.excuses(seat).count() >= EXCUSES_MAX)
         });
-        if has_room && self.has_witnesses() {
+        if has_room && !self.replays_pauses() {
             let _ = self.append(ctx, id, Input::Excuse { seat, back_ms, hold_ms, is_provoked });
         }
     }

@@ -148,11 +148,17 @@ impl fmt::Display for CommitStep {
 pub struct SuspendBattle {
     /// The battle's room.
     pub room: RoomId,
-    /// The time for which the players have waited already, in milliseconds. At most [`OUTAGE_CREDIT_MAX_MS`]
-    /// count, and only below feature level 15.
+    /// Read only in the replay of a lower feature level.
     pub credit_ms: u32,
     /// Whether the owner cannot run the rules. The battle then moves to another node, if there is one.
     pub has_failed: bool,
+}
+
+impl SuspendBattle {
+    /// Suspends a battle, and with `has_failed` gives it away.
+    pub fn new(room: RoomId, has_failed: bool) -> Self {
+        Self { room, credit_ms: 0, has_failed }
+    }
 }
 
 impl CommandHandler for SuspendBattle {
@@ -295,7 +301,7 @@ impl CommandHandler for PauseClocks {
     const LEVEL: u32 = SCRIPTED_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        machine.pause_clocks(ctx, (self.room, self.seat), self.ms).map(|()| Done)
+        machine.append_pause(ctx, (self.room, self.seat), self.ms).map(|()| Done)
     }
 }
 

@@ -100,11 +100,6 @@ pub enum UpgradeError {
          NODEJS_PATHS. `serverv2 cluster engines` shows what each node has"
     )]
     EngineMissing(NodeId, std::sync::Arc<str>),
-    /// The feature level has only one game.
-    #[error(
-        "the cluster has a single game until it is upgraded: run `serverv2 cluster upgrade` first"
-    )]
-    OneGame,
     /// The proposal failed.
     #[error(transparent)]
     Propose(#[from] ProposeError),

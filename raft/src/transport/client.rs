@@ -65,15 +65,13 @@ pub(crate) struct PeerClient {
     idle: Mutex<Option<BufStream<Stream>>>,
     /// The versions that the peer reported on the latest connection.
     versions: Option<SupportedVersions>,
-    /// Whether the latest connection uses TLS.
-    is_encrypted: bool,
 }
 
 type SnapshotPartResult = Result<SnapshotPart, StorageError>;
 
 impl PeerClient {
     pub(crate) fn new(own: Arc<NodeIdentity>, peer: u64, target: PeerTarget) -> Self {
-        Self { own, peer, target, idle: Mutex::default(), versions: None, is_encrypted: false }
+        Self { own, peer, target, idle: Mutex::default(), versions: None }
     }
 
     /// Returns the peer's node id.
@@ -186,7 +184,6 @@ impl PeerClient {
         deadline: Instant,
     ) -> Result<BufStream<Stream>, CallError> {
         if let Some(mut stream) = self.idle.get_mut().take()
-            && self.own.check_protection(self.is_encrypted).is_ok()
             // An idle connection only becomes readable when it is closed.
             && stream.fill_buf().now_or_never().is_none()
         {
@@ -196,12 +193,10 @@ impl PeerClient {
         Ok(self.connect(deadline, PeerRole::Member).await?.0)
     }
 
-    /// Checks that the peer and the connection suit the active feature level, which may have been raised since the
-    /// handshake.
+    /// Checks that the peer suits the active feature level, which may have been raised since the handshake.
     pub(super) fn check_level(&self) -> Result<(), CallError> {
         let level = self.own.shared_state.level();
         let supported = self.versions.iter().try_for_each(|it| it.check_level(level));
-        let supported = supported.and_then(|()| self.own.check_protection(self.is_encrypted));
         supported.map_err(|why| CallError::Failed(self.peer, why))
     }
 
@@ -323,10 +318,6 @@ impl PeerClient {
             handshake::connect(&mut channel, &self.own, self.peer, role, &first).await?;
         let mut stream = BufStream::new(channel.stream);
         self.versions = Some(negotiate(&mut stream, &self.own).await?);
-        self.is_encrypted = channel.is_encrypted;
-        if !self.is_encrypted && !self.own.is_tls_off() {
-            crate::log_limited!(warn, address; address, "peer does not support TLS; falling back to an unencrypted connection");
-        }
         Ok((stream, peer_info))
     }
 }

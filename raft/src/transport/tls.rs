@@ -7,23 +7,18 @@
 //! | TLS with a throwaway certificate | its proof of the cluster secret, which is bound to the TLS session |
 //! | plaintext | its proof of the cluster secret, which does not protect the frames that follow |
 //!
-//! A client tries those that it allows in this order, each on a new connection, and the server detects which one is in
-//! use. The outcome is not cached, because the peer may have been upgraded or given certificates since.
-//!
-//! Builds below [`DEFAULTS_LEVEL`] have no throwaway certificates, so plaintext is allowed until that level excludes
-//! them. It is checked for each request, so that no connection stays in plaintext after the level has risen.
+//! A client tries the first two in this order, each on a new connection, and the server detects which one is in use. The
+//! outcome is not cached, because the peer may have been given certificates since. Only a node whose TLS is off uses plaintext.
 
 use std::fmt::Debug;
 use std::io;
 
 use futures::future::BoxFuture;
-use serverv2_machine::DEFAULTS_LEVEL;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use super::frame::{self, FrameKind, HANDSHAKE_BYTES_MAX};
 use super::handshake::{HandshakeError, NodeIdentity};
 use crate::environment::Stream;
-use crate::types::versions::max_supported_level;
 
 /// First byte of a TLS connection. It cannot start a frame, which would be far too large.
 const TLS_HANDSHAKE_BYTE: u8 = 0x16;
@@ -35,7 +30,7 @@ pub(crate) const TLS_REQUIRED: &str = "this cluster requires TLS between nodes";
 pub enum PeerTlsMode {
     /// The network is trusted. The node connects in plaintext, unless the peer refuses that.
     Off,
-    /// The best protection that both nodes have. Plaintext is refused from [`DEFAULTS_LEVEL`].
+    /// The best TLS that both nodes have.
     Prefer,
     /// Only the best protection that this node has.
     Require,
@@ -84,48 +79,30 @@ impl Channel {
 /// Which protections a client tries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Attempt {
-    /// Those that the mode and the feature level allow.
+    /// Those that the mode allows.
     Allowed,
     /// TLS even if it is off, for a peer that has refused plaintext.
     Encrypted,
-    /// Plaintext too, for a probe, which carries nothing confidential.
+    /// Also TLS without certificates, for a probe, which carries nothing confidential.
     Any,
 }
 
 impl NodeIdentity {
-    /// Returns this node's encryption. A process that emulates an older build has none without certificates.
-    fn encryption(&self) -> Option<&dyn PeerEncryption> {
-        let tls = self.tls.as_deref();
-        tls.filter(|tls| tls.has_certificates() || max_supported_level() >= DEFAULTS_LEVEL)
-    }
-
-    fn tls_mode(&self) -> PeerTlsMode {
-        self.encryption().map_or(PeerTlsMode::Off, PeerEncryption::mode)
-    }
-
     /// Returns whether this node connects in plaintext by choice.
     pub(crate) fn is_tls_off(&self) -> bool {
-        self.tls_mode() == PeerTlsMode::Off
+        self.tls.as_ref().is_none_or(|tls| tls.mode() == PeerTlsMode::Off)
     }
 
-    fn allows_plaintext(&self) -> bool {
-        match self.tls_mode() {
-            PeerTlsMode::Off => true,
-            PeerTlsMode::Prefer => self.shared_state.level() < DEFAULTS_LEVEL,
-            PeerTlsMode::Require => false,
-        }
-    }
-
-    /// Checks that a connection may carry requests now.
+    /// Checks that a connection may carry requests.
     pub(crate) fn check_protection(&self, is_encrypted: bool) -> Result<(), String> {
-        if is_encrypted || self.allows_plaintext() { Ok(()) } else { Err(plaintext_refusal()) }
+        if is_encrypted || self.is_tls_off() { Ok(()) } else { Err(plaintext_refusal()) }
     }
 
     /// Client side: connects with the best protection that the peer supports.
     pub(crate) async fn open(&self, address: &str, attempt: Attempt) -> io::Result<Channel> {
         let mut stream = self.net.connect(address).await?;
         let wants_tls = attempt == Attempt::Encrypted || !self.is_tls_off();
-        let Some(tls) = self.encryption().filter(|_| wants_tls) else {
+        let Some(tls) = self.tls.as_deref().filter(|_| wants_tls) else {
             return Ok(Channel::plaintext(stream));
         };
         if tls.has_certificates() {
@@ -135,20 +112,12 @@ impl NodeIdentity {
             }
             stream = self.net.connect(address).await?;
         }
-        let may_fall_back = match attempt {
-            Attempt::Allowed => self.allows_plaintext(),
-            Attempt::Encrypted => false,
-            Attempt::Any => true,
-        };
-        match tls.connect(stream, false).await {
-            Err(_) if may_fall_back => self.net.connect(address).await.map(Channel::plaintext),
-            connected => connected.map(Channel::encrypted),
-        }
+        tls.connect(stream, false).await.map(Channel::encrypted)
     }
 
-    /// Server side: detects the protection, and rejects one that is too weak at every feature level.
+    /// Server side: detects the protection, and rejects one that `require` forbids.
     pub(crate) async fn accept(&self, stream: Stream) -> Result<Channel, HandshakeError> {
-        let Some(tls) = self.encryption() else { return Ok(Channel::plaintext(stream)) };
+        let Some(tls) = self.tls.as_deref() else { return Ok(Channel::plaintext(stream)) };
         let mut stream = BufReader::new(stream);
         let mut channel = match stream.fill_buf().await?.first().copied() {
             None => return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),

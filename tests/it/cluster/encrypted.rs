@@ -14,7 +14,6 @@ use crate::harness::{TestBattle, eventually};
 
 const CERTS: &str = "PEER_CERTS";
 const TLS: &str = "PEER_TLS";
-const PRETEND: &str = "SERVERV2_PRETEND_LEVEL";
 
 /// Creates certificates for three nodes, following the documented steps.
 async fn certificates(dir: &Path) {
@@ -134,31 +133,10 @@ async fn wait_for_plaintext(count: &AtomicUsize, is_expected: bool) {
 }
 
 #[tokio::test]
-async fn nodes_use_plaintext_only_with_an_older_version() {
-    let (mut cluster, plaintext) = relayed(PRETEND, ["", "", "14"]).await;
-    wait_for_plaintext(&plaintext, true).await;
+async fn node_with_tls_off_has_to_encrypt_for_the_others() {
+    let (cluster, plaintext) = relayed(TLS, ["", "", "off"]).await;
     TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[2]).await;
-
-    cluster.nodes[2].kill9();
-    cluster.nodes[2].set_env(PRETEND, "");
-    cluster.nodes[2].restart().await;
-    success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
-    TestBattle::started_on(&cluster.nodes[1], &cluster.nodes[2]).await;
     wait_for_plaintext(&plaintext, false).await;
-}
-
-#[tokio::test]
-async fn node_with_tls_off_has_to_encrypt_once_the_level_is_raised() {
-    let (mut cluster, plaintext) = relayed(PRETEND, ["", "", "14"]).await;
-    cluster.nodes[2].kill9();
-    cluster.nodes[2].set_env(PRETEND, "");
-    cluster.nodes[2].set_env(TLS, "off");
-    cluster.nodes[2].restart().await;
-    wait_for_plaintext(&plaintext, true).await;
-
-    success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
-    cluster.nodes[0].wait_for_log("requires TLS between nodes").await;
-    TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[2]).await;
 }
 
 #[tokio::test]

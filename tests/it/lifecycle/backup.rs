@@ -264,7 +264,7 @@ async fn truncated_or_corrupt_backup_creates_no_dir() {
 
 #[tokio::test]
 async fn departed_nodes_are_forgotten_and_the_restored_level_can_be_raised() {
-    let old = |_, options: Options| options.env("SERVERV2_PRETEND_LEVEL", "14");
+    let old = |_, options: Options| options.env("SERVERV2_PRETEND_LEVEL", "15");
     let cluster = TestCluster::start_with(old).await;
     let temp_dir = tempfile::tempdir().expect("create a temporary directory");
     let file = temp_dir.path().join("one.backup");
@@ -278,9 +278,9 @@ async fn departed_nodes_are_forgotten_and_the_restored_level_can_be_raised() {
     let gone = || async { server.log().count("marked an unresponsive node dead") };
     eventually("all old nodes to be marked dead", gone, |count| *count == 3).await;
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("feature level from 14 to 15"), "{text}");
+    assert!(text.contains("feature level from 15 to 16"), "{text}");
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("is already 15"), "{text}");
+    assert!(text.contains("is already 16"), "{text}");
 }
 
 /// Restores a backup of a node that generated its token secret, and asserts that this guest's token works.

@@ -47,10 +47,10 @@ async fn upgrade_one_by_one(mut cluster: TestCluster, lacks_level: bool) {
     let mut prompt = battle.attack_once(-1).await;
     replace(&mut cluster.nodes[2]).await;
     if lacks_level {
-        assert!(status(&cluster.nodes[2]).await.contains("; feature level 14;"));
+        assert!(status(&cluster.nodes[2]).await.contains("; feature level 15;"));
         let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
         assert!(text.contains("supports feature level"), "{text}");
-        assert!(text.contains(", not 15: upgrade it first"), "{text}");
+        assert!(text.contains(", not 16: upgrade it first"), "{text}");
     }
 
     let mut old_dirs = Vec::new();
@@ -94,12 +94,12 @@ fn feature_levels(binary: &Path) -> Option<String> {
 /// at once, and an old build that finds those in its own Raft log stops without contacting the others.
 async fn raise_level_and_reject_old_node(cluster: &mut TestCluster, old_dir: TempDir) {
     let text = success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
-    assert!(text.contains("raised the feature level from 14 to 15:"), "{text}");
+    assert!(text.contains("raised the feature level from 15 to 16:"), "{text}");
     cluster.nodes[1].kill9();
     let current_dir = cluster.nodes[1].replace_dir(old_dir);
-    cluster.nodes[1].set_env(PRETEND, "14");
+    cluster.nodes[1].set_env(PRETEND, "15");
     cluster.nodes[1].start_again();
-    let rejection = "it supports feature level 14";
+    let rejection = "it supports feature level 15";
     let is_rejected =
         || async { [0, 2].map(|at| cluster.nodes[at].has_logged(rejection)).contains(&true) };
     eventually("rejection of the old node", is_rejected, |logged| *logged).await;
@@ -114,14 +114,14 @@ async fn raise_level_and_reject_old_node(cluster: &mut TestCluster, old_dir: Tem
 
 #[tokio::test]
 async fn new_cluster_starts_at_highest_level_that_all_nodes_support() {
-    let mixed = |at, options: Options| if at == 2 { options.env(PRETEND, "14") } else { options };
+    let mixed = |at, options: Options| if at == 2 { options.env(PRETEND, "15") } else { options };
     let cluster = TestCluster::start_with(mixed).await;
-    assert!(status(&cluster.nodes[0]).await.contains("; feature level 14;"));
+    assert!(status(&cluster.nodes[0]).await.contains("; feature level 15;"));
 }
 
 #[tokio::test]
 async fn rolling_upgrade_keeps_battle_running_then_rejects_old_nodes() {
-    upgrade_one_by_one(old_cluster(|options| options.env(PRETEND, "14")).await, true).await;
+    upgrade_one_by_one(old_cluster(|options| options.env(PRETEND, "15")).await, true).await;
 }
 
 fn previous_build() -> PathBuf {
@@ -141,11 +141,11 @@ async fn rolling_upgrade_from_real_older_build_keeps_battle_running() {
 /// The operator of this cluster has installed the previous release, but has not run `cluster upgrade`.
 #[tokio::test]
 #[ignore = "requires another build of the server: make mixed"]
-async fn rolling_upgrade_from_real_older_build_raises_level_13_at_the_first_node() {
+async fn rolling_upgrade_from_real_older_build_raises_level_14_at_the_first_node() {
     let binary = previous_build();
-    let mut cluster = old_cluster(|options| options.binary(&binary).env(PRETEND, "13")).await;
-    let has_level = |text: &String| text.contains("; feature level 13;");
-    eventually("feature level 13", || status(&cluster.nodes[0]), has_level).await;
+    let mut cluster = old_cluster(|options| options.binary(&binary).env(PRETEND, "14")).await;
+    let has_level = |text: &String| text.contains("; feature level 14;");
+    eventually("feature level 14", || status(&cluster.nodes[0]), has_level).await;
     for node in &mut cluster.nodes {
         node.kill9();
         node.set_env(PRETEND, "");
@@ -155,6 +155,6 @@ async fn rolling_upgrade_from_real_older_build_raises_level_13_at_the_first_node
     let dir = cluster.nodes[0].dir().to_str().expect("the temporary path is valid UTF-8");
     let check = ["config", "check", "--dev", "--guest-auth", "open", "--data-dir", dir];
     let advice = success_output(&run_to_exit(&check, &[]).await);
-    assert!(advice.contains("raises the feature level from 13 to 14"), "{advice}");
+    assert!(advice.contains("raises the feature level from 14 to 15"), "{advice}");
     upgrade_one_by_one(cluster, true).await;
 }

@@ -203,7 +203,7 @@ test('results outlive a restore although their table is missing, and move there 
 })
 
 test('a backup from before the upgrade keeps later results and bans', async t => {
-  const { node, database, backUp, restore, takeover } = await startStudio(t, { SERVERV2_PRETEND_LEVEL: '14', NODE_GONE_AFTER_MS: '4000' })
+  const { node, database, backUp, restore, takeover } = await startStudio(t, { SERVERV2_PRETEND_LEVEL: '15', NODE_GONE_AFTER_MS: '4000' })
   const roomId = await start(node, await users(node, 'ann', 'bob'))
   const file = await backUp(node)
   await user(node, 'cy')

@@ -58,20 +58,6 @@ test('a new node does not start with an unknown value of an export, and one with
   await assert.rejects(node.cli('cluster', 'activate-pack', 'words'), /`turns` must be/)
 })
 
-test('the upgrade waits for the fix of an active pack whose battles it would fail', async t => {
-  const PACKS_DIR = temporary()
-  writePack('words', rulesWith('choose(state, seat, word) { state.words.push(word); state.best = Infinity }'), PACKS_DIR)
-  const { node, stop } = await startServer({ PACKS_DIR, SERVERV2_PRETEND_LEVEL: '14' })
-  t.after(stop)
-  await node.terminate()
-  node.env = { ...node.env, SERVERV2_PRETEND_LEVEL: '15' }
-  await node.start()
-  await assert.rejects(node.operate('cluster', 'upgrade'), /Infinity at \.best/)
-  writePack('zeta', rulesWith(''), PACKS_DIR)
-  await node.cli('cluster', 'activate-pack', 'zeta')
-  await node.operate('cluster', 'upgrade')
-})
-
 test('neither run nor dev starts a new cluster whose battles would all fail', async () => {
   for (const [mode, members, message] of /** @type {const} */ ([
     ['dev', 'playerView: () => ({})', /no `view`/],

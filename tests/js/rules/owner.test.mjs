@@ -113,16 +113,16 @@ for (const mode of ['choices', 'state']) {
 
 // `make mixed` names a real older build.
 const previous = process.env.SERVERV2_PREVIOUS
-for (const [mode, level] of ['choices', 'state'].flatMap(mode => (previous ? [13, 14] : [14]).map(level => [mode, level]))) {
+for (const [mode, level] of ['choices', 'state'].flatMap(mode => (previous ? [14, 15] : [15]).map(level => [mode, level]))) {
   test(`battles that replicate ${mode} continue through a rolling upgrade from level ${level}`, async t => {
     const nodes = await clusterNodes({ ...settings(mode), SERVERV2_PRETEND_LEVEL: String(level) })
     t.after(() => Promise.all(nodes.map(it => it.kill())))
     const [current] = nodes[0].command
     for (const node of nodes) node.command[0] = previous ?? current
     await Promise.all(nodes.map(it => it.start()))
-    if (level === 13) {
+    if (level === 14) {
       // The cluster has the previous release, but its operator has not raised the level.
-      await until('level 13', async () => (await nodes[0].operate('cluster', 'status')).level === 13)
+      await until('level 14', async () => (await nodes[0].operate('cluster', 'status')).level === 14)
       await Promise.all(nodes.map(it => it.kill()))
       for (const node of nodes) node.env.SERVERV2_PRETEND_LEVEL = ''
       await Promise.all(nodes.map(it => it.start()))

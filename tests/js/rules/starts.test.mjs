@@ -257,7 +257,7 @@ test('battles start in every way during a rolling upgrade and after the raise of
   t.after(() => Promise.all(nodes.map(it => it.kill())))
   const [old, current] = [nodes[0], nodes[0].command[0]]
   old.command[0] = previous ?? current
-  old.env.SERVERV2_PRETEND_LEVEL = previous ? '' : '14'
+  old.env.SERVERV2_PRETEND_LEVEL = previous ? '' : '15'
   await Promise.all(nodes.map(it => it.start()))
   const startAll = async at => {
     const tables = []

@@ -136,12 +136,6 @@ impl Engines {
         self.check_local(pack, ScriptedEngine::trial_of_start)
     }
 
-    /// Plays a few random battles of a pack that the cluster has stored. Blocks.
-    pub fn check_stored(&self, pack: &PackRef) -> Result<(), PackError> {
-        let Some(engine) = self.get(pack).and_then(|_| self.scripted(pack)) else { return Ok(()) };
-        engine.trial().map_err(|error| to_pack_error(&error, engine.bundle()))
-    }
-
     fn check_local(
         &self,
         pack: &PackRef,

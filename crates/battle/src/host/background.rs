@@ -5,17 +5,13 @@
 //! one call at a time. A room also returns here from a recovery (`host/owned/recovery.rs`), a helper (`host/offload.rs`)
 //! or a late call (`host/owned/rounds.rs`).
 //!
-//! A replay costs no player time, because it delays their prompts (`host/witness.rs`). Feature level 14 has no readings,
-//! so there the battle's clocks are paused through the Raft log.
+//! A replay costs no player time, because it delays their prompts (`host/witness.rs`).
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{SendError, Sender, channel};
-use std::time::Duration;
 
-use serverv2_machine::{Machine, NodeId, NumberedInput, PauseClocks, PerSeat, RoomId, Seat};
-use serverv2_raft::{Cluster, ProposeError};
+use serverv2_machine::{NumberedInput, RoomId};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout};
 use tracing::{debug, error};
 
 use super::mailbox::Replayed;
@@ -26,13 +22,8 @@ use super::worker::Worker;
 use crate::engine::Viewer;
 use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 
-/// Interval at which a running replay checks for players who have started to wait for it.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Nice value of the workers' threads and their replay threads.
 const WORKER_NICENESS: i32 = 5;
-/// Duration of one pause, and the interval at which it is renewed. A pause expires on its own if this node dies.
-const PAUSE_MS: u32 = 30_000;
-const RENEW_PAUSE: Duration = Duration::from_secs(20);
 
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
@@ -41,7 +32,7 @@ pub(super) type Job = Box<dyn FnOnce() + Send>;
 pub(super) struct ReplayInProgress {
     /// Whether the worker reconciled its replicas with the replicated state during the replay.
     pub(super) missed_reconcile: bool,
-    /// Dropping this ends the pause.
+    /// Dropping this tells a recovery's watcher that the room is back.
     _pause: Option<oneshot::Sender<()>>,
 }
 
@@ -65,9 +56,7 @@ impl Worker {
         inputs
             .retain(|input| pending.first_input_to_send().is_none_or(|first| input.number < first));
         room.needs_replay = false;
-        let (pause, finished) = oneshot::channel();
-        self.runtime.spawn(pause_clocks(self.cluster.clone(), id, finished));
-        self.replaying.insert(id, ReplayInProgress::pausing(pause));
+        self.replaying.insert(id, ReplayInProgress::default());
         self.mailbox.hold(id);
         let (mailbox, errors) = (self.mailbox.clone(), self.errors.clone());
         let job = Box::new(move || {
@@ -162,48 +151,4 @@ fn replay(replica: &mut Replica, inputs: &[NumberedInput], errors: &ReplicaError
         count(&errors.given_up);
         replica.mark_broken();
     }
-}
-
-/// Keeps a battle's clocks paused while a player on this node waits for its replay.
-pub(super) async fn pause_clocks(
-    cluster: Cluster,
-    room: RoomId,
-    mut finished: oneshot::Receiver<()>,
-) {
-    if cluster.read(|machine, _| machine.has_witnesses()).value {
-        return;
-    }
-    let mut renew_at = PerSeat::<Option<Instant>>::default();
-    loop {
-        for (seat, renew_at) in Seat::ALL.into_iter().zip(renew_at.iter_mut()) {
-            let is_waiting =
-                |machine: &Machine| has_local_player(machine, room, seat, cluster.node());
-            if renew_at.is_none_or(|at| at <= Instant::now())
-                && cluster.read(|machine, _| is_waiting(machine)).value
-            {
-                let pause = PauseClocks { room, seat, ms: PAUSE_MS };
-                *renew_at = Some(match cluster.propose(pause, None).await {
-                    Ok(_) | Err(ProposeError::Rejected(_)) => Instant::now() + RENEW_PAUSE,
-                    Err(_) => Instant::now(),
-                });
-            }
-        }
-        if timeout(POLL_INTERVAL, &mut finished).await.is_ok() {
-            break;
-        }
-    }
-    for (seat, _) in renew_at.entries().filter(|(_, at)| at.is_some()) {
-        if let Err(error) = cluster.propose(PauseClocks { room, seat, ms: 0 }, None).await {
-            debug!(room.id = %room, %error, "failed to end a clock pause; it will expire on its own");
-        }
-    }
-}
-
-fn has_local_player(machine: &Machine, room: RoomId, seat: Seat, me: NodeId) -> bool {
-    let room = machine.room(room).filter(|room| room.is_live() && room.setup.pack.is_scripted());
-    let room = room.filter(|room| !room.setup.clocks.is_correspondence());
-    // No clock runs before all players are ready.
-    let room = room.filter(|room| room.inputs.len() >= room.seats.count());
-    let session = room.and_then(|room| machine.session(room.seats.get(seat)?.session));
-    session.is_some_and(|session| session.node == me)
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use serverv2_machine::limits::{OUTAGE_CREDIT_MAX_MS, OUTAGE_MAX_MS};
-use serverv2_machine::{Added, Command, Reading, RoomId, SuspendBattle, TickBattle};
+use serverv2_machine::limits::OUTAGE_MAX_MS;
+use serverv2_machine::{Added, Command, Reading, RoomId, TickBattle};
 use serverv2_raft::log_limited;
 
 use super::room::abort;
@@ -23,11 +23,9 @@ impl Worker {
         let charges = if replica.owes_step() { Vec::new() } else { replica.charges() };
         let seats = replica.setup().players.seats().zip(charges);
         let due = seats.filter(|(_, charge)| charge.due_ms.is_some());
-        let (mut nodes, has_witnesses): (Vec<_>, _) = self
+        let mut nodes: Vec<_> = self
             .cluster
-            .read(|it, _| {
-                (due.filter_map(|(seat, _)| it.witness(id, seat)).collect(), it.has_witnesses())
-            })
+            .read(|it, _| due.filter_map(|(seat, _)| it.witness(id, seat)).collect())
             .value;
         nodes.sort();
         nodes.dedup();
@@ -35,7 +33,7 @@ impl Worker {
             Some(_) => Some(abort(id, after)),
             None if room.is_scripted() => None,
             None => {
-                let reading = Added(has_witnesses.then_some(Reading::Exhausted));
+                let reading = Added(Some(Reading::Exhausted));
                 Some(TickBattle { room: id, after, reading }.into())
             }
         };
@@ -48,15 +46,6 @@ impl Worker {
                 _ if last != Some(after) => {}
                 Some(command) if is_confirmed => propose(cluster, command).await,
                 None if is_confirmed => _ = mailbox.write(id, |work| work.due_after = Some(after)),
-                // Feature level 14 has no excuses for the loss of a node.
-                None if !has_witnesses => {
-                    let credit_ms = OUTAGE_CREDIT_MAX_MS;
-                    propose(
-                        cluster,
-                        SuspendBattle { room: id, credit_ms, has_failed: false }.into(),
-                    )
-                    .await;
-                }
                 _ => {}
             }
         });

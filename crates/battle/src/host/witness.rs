@@ -84,14 +84,12 @@ pub struct Wait {
     is_free: bool,
     /// The stopwatch when it began.
     pub(super) reading: Reading,
-    /// The time that the log had charged beyond that, in milliseconds.
-    pub(super) lag_ms: u64,
 }
 
 impl Wait {
-    /// Returns the reading for the choice that waits, if the cluster's feature level has readings.
-    pub fn reading(&self) -> Option<Reading> {
-        self.witness.cluster.read(|it, _| it.has_witnesses()).value.then_some(self.reading)
+    /// Returns the reading for the choice that waits.
+    pub fn reading(&self) -> Reading {
+        self.reading
     }
 }
 
@@ -176,15 +174,15 @@ impl Witness {
         let (now, uses_log) = (state.now(), state.rooms.get(&seat.0)?.is_correspondence);
         let stopwatch = state.stopwatch(seat)?;
         stopwatch.begin_wait(now);
-        let (mut reading, lag_ms) = match uses_log {
-            true => (stopwatch.read_log(after, log_time), 0),
-            false => (stopwatch.read(after, now), stopwatch.lag_ms(log_time, now)),
+        let mut reading = match uses_log {
+            true => stopwatch.read_log(after, log_time),
+            false => stopwatch.read(after, now),
         };
         // A player may fall back on an older connection when their node fails. The excuse would come too late for this choice.
         if let Reading::Choice { used_ms, .. } = &mut reading {
             *used_ms = used_ms.saturating_sub(unvouched_ms.unwrap_or(0));
         }
-        Some(Wait { witness: self.clone(), seat, is_free: is_free(stopwatch), reading, lag_ms })
+        Some(Wait { witness: self.clone(), seat, is_free: is_free(stopwatch), reading })
     }
 
     /// Completes once the players whose deadline follows this input have used up their time.

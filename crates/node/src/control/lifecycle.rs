@@ -13,7 +13,7 @@ use futures::stream;
 use serde::{Deserialize, Serialize};
 use serverv2_config::Secret;
 use serverv2_gateway::health::backups;
-use serverv2_machine::{DEFAULTS_LEVEL, GameId, PackRef, PacksView};
+use serverv2_machine::{GameId, PackRef, PacksView};
 use serverv2_raft::BackupError;
 use serverv2_stores::credentials::generated_secret;
 
@@ -94,27 +94,10 @@ pub(super) async fn upgrade(
     State(app): State<Arc<App>>,
     Extension(by): Extension<Operator>,
 ) -> Result<Json<LevelsState>, OperatorError> {
-    check_active_pack(&app).await.map_err(|text| {
-        let text = format!(
-            "after the upgrade, the active pack's battles would end unrated. Fix and activate it first: {text}"
-        );
-        OperatorError::new("PACK_UNUSABLE", text)
-    })?;
     app.cluster.upgrade().await?;
-    packs::games::adopt(&app).await;
     let levels = levels_state(&app);
     by.record(&app, &format!("the feature level is {}", levels.in_force));
     Ok(Json(levels))
-}
-
-/// Looks for the mistakes in the active rules that only a cluster below [`DEFAULTS_LEVEL`] lets pass.
-async fn check_active_pack(app: &App) -> Result<(), String> {
-    let active = app.cluster.read(|machine, _| {
-        machine.game(None).ok().filter(|_| machine.level() < DEFAULTS_LEVEL).map(|it| it.pack)
-    });
-    let (engines, Some(pack)) = (app.engines.clone(), active.value) else { return Ok(()) };
-    let checked = tokio::task::spawn_blocking(move || engines.check_stored(&pack)).await;
-    checked.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
 /// Request for the pack that `cluster activate-pack` names.

@@ -1,9 +1,7 @@
 //! Decides which game a pack is activated for, and keeps the cluster's games in step with what this node started with.
 
 use serverv2_battle::engines::Engines;
-use serverv2_machine::{
-    ChangeGames, DEFAULTS_LEVEL, Game, GameChange, GameId, Machine, OfferGames, PackRef,
-};
+use serverv2_machine::{ChangeGames, Game, GameChange, GameId, Machine, OfferGames, PackRef};
 use serverv2_raft::{Cluster, UpgradeError};
 use tokio::task::spawn_blocking;
 use tracing::{debug, warn};
@@ -13,10 +11,6 @@ use crate::app::App;
 /// Returns the games that are not retired.
 pub(crate) fn offered(cluster: &Cluster) -> Vec<Game> {
     cluster.read(|machine, _| machine.games().filter(|game| !game.is_retired).collect()).value
-}
-
-fn default_game(cluster: &Cluster) -> Option<Game> {
-    cluster.read(|machine, _| machine.game(None).ok()).value
 }
 
 fn is_named(cluster: &Cluster) -> bool {
@@ -32,7 +26,7 @@ async fn ask<T: Default + Send + 'static>(
     spawn_blocking(move || query(&engines)).await.unwrap_or_default()
 }
 
-/// Gives the only game its id, if the feature level allows that.
+/// Gives the first game its id, if its pack could not be loaded when this node started.
 pub(crate) async fn adopt(app: &App) {
     if !is_named(&app.cluster) {
         offer_first(&app.cluster, &app.engines).await;
@@ -47,7 +41,7 @@ pub(crate) async fn offer_first(cluster: &Cluster, engines: &Engines) -> bool {
     }
     let first_game = |machine: &Machine| {
         let first = machine.first_game();
-        machine.games().find(|game| game.id == first).filter(|_| machine.level() >= DEFAULTS_LEVEL)
+        machine.games().find(|game| game.id == first)
     };
     let Some(Game { pack, .. }) = cluster.read(|machine, _| first_game(machine)).value else {
         return false;
@@ -71,27 +65,10 @@ pub(crate) async fn offer_first(cluster: &Cluster, engines: &Engines) -> bool {
     offered.inspect_err(|error| debug!(%error, "the games were not offered yet")).is_ok()
 }
 
-/// Applies all of these changes or none. A cluster that has a single game can only get another version of it.
+/// Applies all of these changes or none.
 pub(crate) async fn change(app: &App, changes: Vec<GameChange>) -> Result<(), UpgradeError> {
     adopt(app).await;
-    if is_named(&app.cluster) {
-        return app.cluster.change_games(ChangeGames { changes }).await;
-    }
-    let active = default_game(&app.cluster).ok_or(UpgradeError::OneGame)?;
-    let id = ask(&app.engines, move |engines| engines.game_of(&active.pack)).await;
-    let is_only = |game: &GameId| Some(game) == id.as_ref() || *game == active.id;
-    let mut version = None;
-    for change in changes {
-        match change {
-            GameChange::Activate { game, pack } if is_only(&game) => version = Some(pack),
-            GameChange::MakeDefault(game) if is_only(&game) => {}
-            _ => return Err(UpgradeError::OneGame),
-        }
-    }
-    match version {
-        Some(pack) => app.cluster.activate_pack(pack).await,
-        None => Ok(()),
-    }
+    app.cluster.change_games(ChangeGames { changes }).await
 }
 
 /// Makes a pack the one for requests that name no game, and returns its game. That is `id`, or else the one that the pack
@@ -124,6 +101,7 @@ pub(crate) async fn make_default(
     pack: &PackRef,
 ) -> Result<(), UpgradeError> {
     adopt(app).await;
+    // The first pack cannot be loaded, so it has to be replaced before any game has an id.
     if !is_named(&app.cluster) {
         return app.cluster.activate_pack(pack.clone()).await;
     }

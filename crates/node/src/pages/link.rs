@@ -24,7 +24,7 @@ use crate::rest::backend;
 pub(super) struct LinkQuery {
     room: Option<String>,
     invitation: Option<String>,
-    /// During a rolling upgrade, the page may come from a node that calls it `game`.
+    /// During a rolling upgrade, the page may come from a node of 0.7.0, which calls it `game`.
     #[serde(alias = "game")]
     battle: Option<String>,
 }

@@ -192,9 +192,6 @@ impl ApiError {
                 return Self::new(StatusCode::INSUFFICIENT_STORAGE, text, "DISK_SPACE_LOW")
                     .with_retry_after(SPACE_RETRY_SECONDS);
             }
-            E::NotUpgraded => {
-                (StatusCode::SERVICE_UNAVAILABLE, "集群升级尚未完成，请稍后重试", "NOT_EVERYWHERE")
-            }
             E::GuestsDisabled => (
                 forbidden,
                 "This server has no guests. Log in with your account",

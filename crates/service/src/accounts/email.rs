@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
 use serverv2_machine::{
-    AccessChange, CodeLimits, Email, Issued, Player, PlayerId, Purpose, SecretId, TokenId,
-    has_secret_id, is_protected,
+    AccessChange, CodeLimits, Email, Issued, Player, PlayerId, Purpose, Rejection, SecretId,
+    TokenId, has_secret_id, is_protected,
 };
 use serverv2_stores::accounts::{EmailBinding, NewCode, SubmittedCode};
 use serverv2_stores::credentials::generate_code;
@@ -49,7 +49,7 @@ impl Service {
                 self.change_access(player, keep).await?;
             }
             None if auth.guests == GuestAuth::Open => {}
-            None if !self.issues_secret_ids() => return Err(AccountError::NotUpgraded),
+            None if auth.guests.needs_tokens() => return Err(Rejection::TokenRequired.into()),
             // This comes first, so that no failure leaves a stranger's address without the mark.
             None => self.change_access(player, AccessChange::MarkUnproven).await?,
         }
@@ -72,7 +72,7 @@ impl Service {
     fn recovery_issues_secret_id(&self, player: PlayerId) -> bool {
         let read = self.cluster.read(|_, it| (has_secret_id(it, player), is_protected(it, player)));
         let (has_secret, is_protected) = read.value;
-        (has_secret || self.issues_secret_ids()) && !is_protected
+        (has_secret || self.settings.auth.guests.issues_secret_ids()) && !is_protected
     }
 
     /// Refuses an address that one of the studio's users had bound before `EXTERNAL_LOGIN_ONLY` was set.
@@ -102,8 +102,7 @@ impl Service {
             None if self.recovery_issues_secret_id(player) => {
                 return Err(AccountError::RecoverFirst);
             }
-            None if mode == GuestAuth::Open => {}
-            None => return Err(AccountError::NotUpgraded),
+            None => {}
         }
         Ok(self.accounts.unbind_email(player).await?)
     }

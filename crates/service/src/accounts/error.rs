@@ -14,8 +14,6 @@ pub enum AccountError {
     Store(#[from] StoreError),
     /// The operator has turned guests off.
     GuestsDisabled,
-    /// The request would not be safe below the feature level of secret ids.
-    NotUpgraded,
     /// No account is created while the space alarm is raised.
     SpaceLow,
     /// A permanent step rests on a public id.

@@ -11,8 +11,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use serverv2_base::system::random;
 use serverv2_machine::{
-    DEFAULTS_LEVEL, ExpireGuests, ExpiryStep, PlayerId, RecordVisit, Rejection, ReportsView,
-    SetGuestExpiry, VisitsView, WallTime,
+    ExpireGuests, ExpiryStep, PlayerId, RecordVisit, Rejection, ReportsView, SetGuestExpiry,
+    VisitsView, WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::time::{Instant, sleep, timeout};
@@ -210,10 +210,7 @@ impl Expiry {
             self.propose(ExpiryStep::Cancel, kept).await?;
             let forget = |_| Box::pin(protections::forget(&database.pool, &deleted));
             database.query_with_timeout(SCAN_TIMEOUT, forget).await?;
-            let level = self.cluster.read(|machine, _| machine.level()).value;
-            let step =
-                if level >= DEFAULTS_LEVEL { ExpiryStep::Retire } else { ExpiryStep::Finish };
-            self.propose(step, deleted).await?;
+            self.propose(ExpiryStep::Retire, deleted).await?;
         }
         Ok(())
     }

@@ -8,9 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serverv2_config::DatabaseSettings;
-use serverv2_machine::{
-    DEFAULTS_LEVEL, PlayerId, ReportsView, SetOpenGuests, has_no_open_guests, is_open_guest,
-};
+use serverv2_machine::{PlayerId, ReportsView, SetOpenGuests, has_no_open_guests, is_open_guest};
 use serverv2_raft::{Cluster, ProposeError, log_limited, next_poll};
 use tokio::time::{Instant, sleep};
 
@@ -154,11 +152,9 @@ pub(super) fn embedded_guests_after(
 
 async fn record_none(cluster: Cluster) {
     loop {
-        if cluster.read(|machine, _| machine.level()).value >= DEFAULTS_LEVEL {
-            let recorded = cluster.propose(SetOpenGuests { may_exist: false }, None).await;
-            if matches!(recorded, Ok(_) | Err(ProposeError::Stopped)) {
-                return;
-            }
+        let recorded = cluster.propose(SetOpenGuests { may_exist: false }, None).await;
+        if matches!(recorded, Ok(_) | Err(ProposeError::Stopped)) {
+            return;
         }
         next_poll(RETRY_INTERVAL).await;
     }

@@ -75,8 +75,6 @@ impl ForwardedChoice {
     ) -> Self {
         let after =
             cluster.read(|machine, _| machine.room(room).map_or(0, |it| it.last_number())).value;
-        let reading = wait.and_then(Wait::reading);
-        let lag_ms = wait.filter(|_| reading.is_none()).map_or(0, |it| it.lag_ms);
         Self {
             id: cluster.unique_id(),
             session,
@@ -85,8 +83,8 @@ impl ForwardedChoice {
             text: choice.selection.to_log().into(),
             prompt: choice.prompt.unwrap_or_else(|| after.into()),
             after,
-            received: LogTime(cluster.log_time().0.saturating_sub(lag_ms)),
-            reading: Added(reading),
+            received: cluster.log_time(),
+            reading: Added(wait.map(Wait::reading)),
             arrived: Instant::now(),
             _charge: None,
         }
@@ -161,11 +159,7 @@ impl Exchange {
     pub(in crate::host) fn await_owner(&self, room: RoomId) {
         let is_unwatched = self.cluster.read(|machine, _| {
             let owner = machine.room(room).filter(|it| it.is_live())?.coordinator;
-            Some(
-                machine.has_witnesses()
-                    && owner != self.cluster.node()
-                    && !machine.has_duties(owner),
-            )
+            Some(owner != self.cluster.node() && !machine.has_duties(owner))
         });
         if is_unwatched.value == Some(true) {
             self.runtime.spawn(propose(self.cluster.clone(), AwaitOwner { room }.into()));

@@ -19,7 +19,7 @@ use super::rebuild::{RebuildError, RebuildQueue, Source};
 use super::stall::stalled_since;
 use crate::engine::owned::{NodeTrouble, TranscriptKey};
 use crate::engines::Engines;
-use crate::host::background::{ReplayInProgress, pause_clocks};
+use crate::host::background::ReplayInProgress;
 use crate::host::mailbox::{Mailbox, Replayed};
 use crate::host::repair::{ReplicaErrorCounts, count};
 use crate::host::room::HostedRoom;
@@ -121,8 +121,7 @@ impl Worker {
     }
 }
 
-/// Stops a battle's clocks if its recovery takes long: for all on the owner, and at feature level 14 also elsewhere
-/// while a local player waits.
+/// Suspends a battle if its recovery takes long on its owner.
 async fn stop_clocks(exchange: Arc<Exchange>, room: RoomId, mut finished: oneshot::Receiver<()>) {
     let cluster = &exchange.cluster;
     while timeout(PAUSE_AFTER, &mut finished).await.is_err() {
@@ -136,22 +135,16 @@ async fn stop_clocks(exchange: Arc<Exchange>, room: RoomId, mut finished: onesho
             None => return,
             Some((_, false)) => {}
             Some((owner, true)) if owner == cluster.node() => {
-                let suspend =
-                    SuspendBattle { room, credit_ms: millis(PAUSE_AFTER), has_failed: false };
-                if cluster.propose(suspend, None).await.is_ok() {
+                if cluster.propose(SuspendBattle::new(room, false), None).await.is_ok() {
                     _ = exchange.while_owned_by((room, owner), &mut finished).await;
                 }
                 if finished.is_terminated() {
                     return;
                 }
             }
-            Some(_) => return pause_clocks(cluster.clone(), room, finished).await,
+            Some(_) => return,
         }
     }
-}
-
-fn millis(time: Duration) -> u32 {
-    u32::try_from(time.as_millis()).unwrap_or(u32::MAX)
 }
 
 impl Recovery {
@@ -257,14 +250,7 @@ impl Recovery {
                 FailBattle { room, after: self.standing().map_or(0, |it| it.last), why: why.into() }
                     .into()
             } else {
-                let waited = self
-                    .room
-                    .iter()
-                    .flat_map(|it| &it.owned.choices)
-                    .map(|it| cluster.log_time().ms_since(it.received));
-                let credit =
-                    Duration::from_millis(waited.max().unwrap_or(0)).max(self.began.elapsed());
-                SuspendBattle { room, credit_ms: millis(credit), has_failed: true }.into()
+                SuspendBattle::new(room, true).into()
             };
             propose(cluster.clone(), command).await;
         }

@@ -224,9 +224,7 @@ impl Worker {
             room.proposed = None;
             return;
         }
-        let has_witnesses = self.cluster.read(|machine, _| machine.has_witnesses()).value;
-        let reading =
-            Added((has_witnesses && !room.replica.owes_step()).then_some(Reading::Exhausted));
+        let reading = Added((!room.replica.owes_step()).then_some(Reading::Exhausted));
         match self.prepare(room, Intent::Due) {
             Ok(step) => self.propose_step(room, (step, reading), None),
             Err(NoStep::NotDue) => self.propose(

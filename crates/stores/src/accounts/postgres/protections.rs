@@ -5,7 +5,7 @@
 //! at least for as long as a result.
 //!
 //! One more row has the version up to which the copies are *complete*. It is missing after an upgrade, and behind if a
-//! failover has lost rows. Nodes of 0.6.0, whose copies all expire, advance only its `kind`, so `player` repeats the version.
+//! failover has lost rows. Its `player` repeats the version, except where 0.6.0 has written copies, which all expire.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,8 +4,8 @@
 //! older or unbound does not count, and is removed from the row with each copy of that record (`protections.rs`).
 
 use serverv2_machine::{
-    AccessChange, Binding, ChangeAccess, DEFAULTS_LEVEL, GuestAccess, Player, PlayerId,
-    ProtectGuest, Records, WallTime, is_open_guest,
+    AccessChange, Binding, ChangeAccess, GuestAccess, Player, PlayerId, ProtectGuest, Records,
+    WallTime, is_open_guest,
 };
 use serverv2_raft::{Cluster, ProposeError};
 
@@ -23,11 +23,8 @@ pub(super) async fn record(
     player: PlayerId,
     binding: Binding,
 ) -> Result<(), ProposeError> {
-    if cluster.read(|machine, _| machine.level()).value >= DEFAULTS_LEVEL {
-        let change = AccessChange::Binding(binding);
-        cluster.propose(ChangeAccess { player, change }, None).await?;
-    }
-    Ok(())
+    let change = AccessChange::Binding(binding);
+    cluster.propose(ChangeAccess { player, change }, None).await.map(drop)
 }
 
 /// Returns an account without its address, if that has been unbound or replaced.
