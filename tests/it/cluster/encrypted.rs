@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::control::{run_cli, success_output};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::run_to_exit;
 use crate::harness::{TestBattle, eventually};
