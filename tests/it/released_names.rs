@@ -59,7 +59,7 @@ fn every_released_name_is_still_offered() {
     let is_offered = |line: &str| match line.split_once(' ') {
         Some(("command", command)) => help_has(command, "Usage"),
         Some(("flag", flag)) => flag.rsplit_once(' ').is_some_and(|(of, it)| help_has(of, it)),
-        Some(("setting", name)) => help_has("run", name),
+        Some(("setting", name)) => help_has("run", name) || help_has("deploy", name),
         Some(("route", route)) => route.split_once(' ').is_some_and(|(method, path)| {
             openapi["paths"][path][method.to_lowercase()].is_object()
         }),

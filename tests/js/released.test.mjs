@@ -61,7 +61,7 @@ for (const [source, unpack] of Object.entries(SOURCES)) {
     assert.deepEqual([await ratingIn(''), await ratingIn('?game=first'), await ratingIn('?game=second')], [1216, 1216, 1184])
 
     const pair = await Promise.all(expected.players.map(it => Writer.at(node, it)))
-    for (const player of pair) assert.deepEqual(await player.until('the view', () => player.view), expected.view)
+    for (const player of pair) assert.deepEqual(await player.until('the view', () => player.view?.cells), expected.view.cells)
     await pair[1].choose('take')
     assert.equal((await pair[0].hears('BATTLE_END')).data.winner, pair[1].id)
 

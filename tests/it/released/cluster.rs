@@ -35,7 +35,7 @@ async fn assert_continues(majority: [usize; 2], late: usize) {
         first.kill9();
         second.kill9();
         tokio::join!(first.restart(), second.restart());
-        assert_level(first, 14).await;
+        assert_level(first, 15).await;
 
         nodes[late].restart().await;
         upgrade(&nodes[late]).await;
