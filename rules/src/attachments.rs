@@ -51,7 +51,9 @@ impl Bases {
                 (name, update) => {
                     let view = LazyJson::from_update(update, self.views.get(name))?;
                     self.views.insert(name.to_owned(), view.clone());
-                    attached.views.insert(name.to_owned(), view);
+                    if !view.has_reserved_key() {
+                        attached.views.insert(name.to_owned(), view);
+                    }
                 }
             }
         }

@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use indexmap::IndexMap;
+use memchr::memmem::Finder;
 use serde::de::Error as _;
 use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -22,6 +23,9 @@ mod source;
 
 /// Maximum nesting of arrays and objects. It is that of `serde_json`'s parser.
 pub(crate) const DEPTH_MAX: usize = 127;
+
+/// The one text that cannot be a key: `serde_json` marks its raw values with it, and refuses to write it.
+pub const RESERVED_KEY: &str = "$serde_json::private::RawValue";
 
 /// A JSON value. Clones share it. It keeps the order of an object's members, which `==` ignores.
 #[derive(Clone)]
@@ -46,9 +50,9 @@ pub enum JsonParts {
 }
 
 impl LazyJson {
-    /// Returns `None` if the value is nested too deeply.
+    /// Returns `None` if the value cannot be sent.
     pub(crate) fn new(raw: &RawValue) -> Option<Self> {
-        Self::unless_too_deep(Source::new(raw.get().into())?)
+        Self::if_sendable(Source::new(raw.get().into())?)
     }
 
     /// Reads JSON, or a patch for one of these values. Returns `None` if it is neither, or is nested too deeply.
@@ -81,14 +85,14 @@ impl LazyJson {
     }
 
     /// Takes the members out of the object under `key`, in one pass over the text. Returns the text without them, and those
-    /// that are not nested too deeply. Returns `None` if the text is not JSON, or has no such object.
+    /// that can be sent. Returns `None` if the text is not JSON, or has no such object.
     pub(crate) fn take_members(text: &str, key: &str) -> Option<(String, BTreeMap<String, Self>)> {
         let whole = Self::whole(Source::new(text.into())?);
         let object = whole.member(key)?;
         let JsonParts::Object(members) = object.parts() else { return None };
         let members = members.iter().filter_map(|(name, value)| {
             let (source, range) = value.0.text.as_ref()?;
-            Some((name.to_string(), Self::unless_too_deep(source.copy(range.clone()))?))
+            Some((name.to_string(), Self::if_sendable(source.copy(range.clone()))?))
         });
         let (_, place) = object.0.text.as_ref()?;
         Some(([&text[..place.start], "{}", &text[place.end..]].concat(), members.collect()))
@@ -96,6 +100,19 @@ impl LazyJson {
 
     fn unless_too_deep(source: Source) -> Option<Self> {
         (source.depth() <= DEPTH_MAX).then(|| Self::whole(source))
+    }
+
+    fn if_sendable(source: Source) -> Option<Self> {
+        Self::unless_too_deep(source).filter(|it| !it.has_reserved_key())
+    }
+
+    /// Whether the text has the [`RESERVED_KEY`], which the rules write without escapes. Such a value cannot be sent.
+    pub(crate) fn has_reserved_key(&self) -> bool {
+        static FINDER: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(RESERVED_KEY));
+        let text = self.text().unwrap_or_default();
+        let is_key =
+            |at| text[..at].ends_with('"') && text[at + RESERVED_KEY.len()..].starts_with("\":");
+        FINDER.find_iter(text.as_bytes()).any(is_key)
     }
 
     fn whole(source: Source) -> Self {

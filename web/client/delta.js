@@ -21,14 +21,15 @@ function changed(old, delta) {
   // [new], [old, new] or [old, 0, 0]
   if (Array.isArray(delta)) return delta.length === 3 ? undefined : delta[delta.length - 1]
   if (delta._t === 'a') return changedList(old, delta)
-  const next = { ...old }
+  // Unlike an object, a map takes any text as a key, also `__proto__`.
+  const next = new Map(Object.entries(old ?? {}))
   for (const [key, change] of Object.entries(delta)) {
+    const value = changed(next.get(key), change)
     // The server adds a member again to move it to the end.
-    if (Array.isArray(change) && change.length === 1) delete next[key]
-    next[key] = changed(next[key], change)
-    if (next[key] === undefined) delete next[key]
+    if (value === undefined || (Array.isArray(change) && change.length === 1)) next.delete(key)
+    if (value !== undefined) next.set(key, value)
   }
-  return next
+  return Object.fromEntries(next)
 }
 
 /**

@@ -192,9 +192,12 @@ function field(schema, name, value, set, context) {
   const omit = !isRequired && action(words.remove, () => set(undefined))
   if (schema.type === 'object') {
     const own = (/** @type {string} */ key) => (hasOwn(value, key) ? value[key] : undefined)
+    // An assignment to `__proto__` would not add a member.
+    const setter = (/** @type {string} */ key) => (/** @type {unknown} */ next) =>
+      Object.defineProperty(value, key, { value: next, writable: true, enumerable: true, configurable: true })
     return group(
       Object.entries(schema.properties ?? {}).map(([key, part]) =>
-        field(part, key, own(key), next => (value[key] = next), { ...context, isRequired: schema.required?.includes(key) ?? false }),
+        field(part, key, own(key), setter(key), { ...context, isRequired: schema.required?.includes(key) ?? false }),
       ),
       omit,
     )

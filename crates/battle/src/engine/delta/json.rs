@@ -5,6 +5,8 @@
 //!
 //! The format cannot move a member of an object. From the first one that is out of place, members are therefore added
 //! again. A client that moves an added member to the end has the rules' order, and any other still has the right values.
+//!
+//! jsondiffpatch takes the key `_t` for the mark of an array, and skips `__proto__`. An object with either is replaced whole.
 
 use std::fmt::Display;
 
@@ -29,6 +31,10 @@ impl<'a> JsonDelta<'a> {
 /// Whether JavaScript sorts this key by its number, whenever it was added.
 fn is_index(key: &str) -> bool {
     key.parse().is_ok_and(|index: u32| index < u32::MAX && index.to_string() == key)
+}
+
+fn is_reserved(key: &str) -> bool {
+    matches!(key, "_t" | "__proto__")
 }
 
 /// Writes the entry of a member or an item, unless it is unchanged.
@@ -60,7 +66,9 @@ impl Serialize for JsonDelta<'_> {
         }
         let empty = JsonParts::Object(Default::default());
         match (self.old.map_or(&empty, LazyJson::parts), self.new.parts()) {
-            (JsonParts::Object(old), JsonParts::Object(new)) => {
+            (JsonParts::Object(old), JsonParts::Object(new))
+                if !old.keys().chain(new.keys()).any(|key| is_reserved(key)) =>
+            {
                 let mut map = serializer.serialize_map(None)?;
                 let mut next_place = 0;
                 for (key, new) in new {
