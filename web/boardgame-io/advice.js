@@ -5,7 +5,7 @@
 
 import { extname } from 'node:path'
 
-/** @typedef {{ game: any, options: Options, engine: Engine, rules: any, warned?: Set<string>, styles: { foreign: string[] } }} Inspected */
+/** @typedef {{ game: any, options: Options, engine: Engine, rules: any, styles: { foreign: string[] } }} Inspected */
 /** @typedef {{ min: number, max: number }} Seats */
 
 const SEATS_MAX = 8

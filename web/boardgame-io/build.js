@@ -20,6 +20,7 @@ import {
 } from './advice.js'
 import { BUILT, commonOptions, mergedOf, OWN_DIR, ownFilesOf, rulesOptions } from './bundler.js'
 import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
+import { withListedModuleData } from './classes.js'
 import { globalsOf, nonStrictPackages } from './imports.js'
 import { failingModule, inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
 import { checkFetched, filesIn, importPackage, readProject, readText } from './project.js'
@@ -61,6 +62,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   const dirs = project ? [root, project.root] : [root]
   /** @type {typeof import('esbuild')} */
   const esbuild = await importPackage('esbuild', dirs, 'the build')
+  const { parse } = await importPackage('@babel/parser', [OWN_DIR, ...dirs], 'the build')
   const readPack = () => JSON.parse(readText(join(root, 'pack.json')))
   const pack = readPack()
   const assets = pack.assets && join(root, pack.assets, BUILT)
@@ -108,8 +110,9 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     remoteAdviceFor(readText(join(root, pack.look))).forEach(warn)
     if (boardFacts() !== before) rules?.again()
   }
-  /** @param {BuildResult} result */
-  async function finishRules(result) {
+  /** @param {BuildResult} built */
+  async function finishRules(built) {
+    const result = withListedModuleData(parse, built, join(root, pack.rules), root)
     const inspected = inspectRules(result, join(root, pack.rules))
     const sources = sourcesOf(result)
     rulesFiles = new Set(sources.map(([file]) => file))
@@ -127,7 +130,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     variableAdviceFor(`${source}\n${boardSource}`, common.define ?? {}).forEach(warn)
     if (project && boardSource) seatAdviceFor(boardSource, appSource, declared).forEach(warn)
     const inputs = Object.keys(result.metafile?.inputs ?? {}).map(file => resolve(root, file))
-    const others = inputs.filter(file => dirname(file) !== OWN_DIR && !/<define:|node_modules.boardgame\.io[\\/]/.test(file))
+    const others = inputs.filter(file => dirname(file) !== OWN_DIR && !/<define:|thawed:|node_modules.boardgame\.io[\\/]/.test(file))
     const [usesStages, listsEvents] = [STAGES, LISTED_EVENT].map(it =>
       others.some(file => !existsSync(file) || it.test(readText(file, { fatal: false }))),
     )

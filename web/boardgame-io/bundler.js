@@ -79,10 +79,19 @@ export function rulesOptions(common, own, usesChat) {
   return options
 }
 
-/** Tells the rules about the board, and lets ids.js supply the results of `uniqueId`. @param {() => boolean} usesChat @returns {Plugin} */
+/** The reducer would freeze the module data that a state refers to, and a match's edits of it could not be reverted. */
+const THAWED_IMMER = "import produce, { setAutoFreeze } from 'immer'; setAutoFreeze(false); export * from 'immer'; export default produce"
+
+/** Tells the rules about the board, lets ids.js supply the results of `uniqueId`, and stops the reducer from freezing. @param {() => boolean} usesChat @returns {Plugin} */
 const rulesModules = usesChat => ({
   name: 'rules-modules',
-  setup({ onLoad }) {
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^immer$/, namespace: 'file' }, ({ kind, importer, resolveDir }) =>
+      kind === 'import-statement' && importer.includes('boardgame.io')
+        ? { path: 'immer', namespace: 'thawed', pluginData: resolveDir }
+        : undefined,
+    )
+    onLoad({ filter: /./, namespace: 'thawed' }, ({ pluginData }) => ({ contents: THAWED_IMMER, resolveDir: pluginData }))
     const facts = `boardCalls = '${BOARD_CALLS}', usesStages = true, listsEvents = true, botsCanMove = true`
     onLoad({ filter: /board\.js$/ }, ({ path }) =>
       dirname(path) === OWN_DIR ? { contents: `export const usesChat = ${usesChat()}, ${facts}` } : undefined,

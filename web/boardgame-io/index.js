@@ -17,6 +17,7 @@ import { logJson, partOf, record } from './log.js'
 import { Engine, playersOf, positionOf, Refusal } from './match.js'
 import { logThrown, orElse, Referee } from './referee.js'
 import { differs, startsPhase } from './rounds.js'
+import { STAMP } from './version.js'
 import { without } from './waiting.js'
 
 /** @typedef {{ answering: string[], continues: boolean }} Progress The awaited players whose opponent has acted since they did, and whether the last action earns no time. */
@@ -188,6 +189,10 @@ export function toRules(game, options = {}) {
     start(players, _tell, { settings, sides }) {
       const table = { count: players.length, isCooperative: sides?.length === 1 }
       const match = engine.start(table.count, setupDataOf(settings, options))
+      if (typeof match === 'string')
+        throw new Error(
+          `the game rejects its setupData: ${match}. Set [settings.setupData] in the rule set, or pass setupData to toRules()`,
+        )
       const id = String(Date.now())
       return { id, table, match, ...referee.turnOf(match, table, {}), answering: [], continues: false, log: [], chat: [], left: [] }
     },
@@ -258,8 +263,8 @@ export function toRules(game, options = {}) {
     /** @param {State} state */
     end: ({ result }) => result,
 
-    // The mark is on the function, so that it goes if an author replaces `view`.
-    view: Object.assign(view, { $returnsJson: true }),
+    // The marks are on the function, so that they go if an author replaces `view`.
+    view: Object.assign(view, { $returnsJson: true, $adapter: STAMP }),
 
     /** A battle hides a move that throws behind a refusal, so the test tries one itself. @param {State} state */
     invariant(state) {

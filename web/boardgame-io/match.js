@@ -9,20 +9,26 @@
 
 import { CreateGameReducer, InitializeGame, ProcessGameConfig } from 'boardgame.io/internal'
 
-import { hasChangedConstants } from './constants.js'
 import { countMathDraws } from './draws.js'
 import { withIds } from './ids.js'
-import { copyOf, pack, unpack } from './pack.js'
+import { copyOf, define } from './instances.js'
+import { keepChanges, listModuleData, mayChangeModuleData } from './module-data.js'
+import { pack, unpack } from './pack.js'
 import { secretSeed } from './random.js'
-import { changesSight, hiddenOf, watcherOf } from './reveals.js'
+import { addsToState, changesSight, hiddenOf, watcherOf } from './reveals.js'
+import { changesOf, isSecretFrom } from './sealed.js'
 import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {{ G: any, ctx: Ctx, plugins: Record<string, { data: any }> }} Position */
 /** @typedef {{ position: string, playerID?: string, moveType?: string, made?: string, isFinal?: boolean }} Undo An empty position is the match's own. `made` is the reducer's action in JSON. */
-/** @typedef {{ position: string, lastId: number, _stateID: number, _undo: Undo[], _redo: Undo[] }} Match The positions are packed. */
+/** @typedef {{ position: string, lastId: number, _stateID: number, _undo: Undo[], _redo: Undo[], sealed?: string[] }} Match The positions are packed. `sealed` has the moves whose arguments have been secret. */
+/** @typedef {{ match: Match, entries: LogEntry[], gameover?: unknown }} Step */
 
 /** Moves that can be undone in a row. Each keeps a copy of G. */
 const UNDO_MAX = 20
+
+/** Packed positions whose views are remembered: those before and after a move. */
+const SHOWN_MAX = 2
 
 const TYPES = { moves: 'MAKE_MOVE', events: 'GAME_EVENT', plugins: 'PLUGIN', undo: 'UNDO', redo: 'REDO' }
 const NOT_ALLOWED = 'That move is not allowed.'
@@ -37,8 +43,17 @@ export class Refusal extends Error {}
 const packed = ({ G, ctx, plugins }) =>
   pack({ G, ctx, plugins: Object.fromEntries(Object.entries(plugins).map(([name, { data }]) => [name, { data }])) })
 
-/** Returns a copy of a position. @param {{ position: string }} match @returns {Position} */
-export const positionOf = ({ position }) => unpack(position)
+/** The games, which no function of theirs may name. @type {unknown[]} */
+const roots = []
+
+/** Returns a copy of a position, and gives the game's variables their values in it. @param {{ position: string }} match @returns {Position} */
+export function positionOf({ position }) {
+  listModuleData(roots)
+  return unpack(position)
+}
+
+/** The position before any match. */
+const NO_MATCH = { position: '[{},[]]' }
 
 /** Returns a match with a changed position. @param {Match} match @param {(position: Position) => void} change @returns {Match} */
 export function edited(match, change) {
@@ -54,8 +69,8 @@ const drawsOf = ({ plugins }) => JSON.stringify([countMathDraws(), plugins.rando
 export const playersOf = ({ numPlayers }) => Array.from({ length: numPlayers }, (_, seat) => String(seat))
 
 export class Engine {
-  /** The last view. Without secrets, it is the same for every viewer. */
-  #shown = { position: '', json: '' }
+  /** The latest views, by position and viewer. Without secrets, every viewer gets the same. @type {{ position: string, views: Map<string | null, string> }[]} */
+  #shown = []
 
   #boardCalls
   #usesHidden
@@ -63,6 +78,7 @@ export class Engine {
 
   /** @param {Game<any, any>} game @param {Calls} boardCalls @param {object} [shownRandom] What viewers get in place of the seed. */
   constructor(game, boardCalls, shownRandom) {
+    roots.push(game)
     this.#shownRandom = { data: shownRandom }
     /** Whether some viewers may see less than others. */
     this.hasSecrets = [game, ...(game.plugins ?? [])].some(({ playerView }) => playerView !== undefined)
@@ -97,18 +113,40 @@ export class Engine {
     return this.actions.includes(action) && (lists === true || lists.includes(JSON.stringify(argumentsOf(args))))
   }
 
-  /** @param {number} numPlayers @param {unknown} setupData @returns {Match} */
+  /** Returns the first state of a match, or the text with which the game rejects `setupData`. @param {number} numPlayers @param {unknown} setupData @returns {Match | string} */
   start(numPlayers, setupData) {
+    mayChangeModuleData()
+    positionOf(NO_MATCH)
+    mayChangeModuleData()
     const problem = this.game.validateSetupData?.(setupData, numPlayers)
-    if (problem !== undefined)
-      throw new Error(
-        `the game rejects its setupData: ${problem}. Set [settings.setupData] in the rule set, or pass setupData to toRules()`,
-      )
-    // A game may return a constant of its module, which the reducer would freeze for all later battles.
-    const setup = (/** @type {any[]} */ ...args) => copyOf(Reflect.apply(/** @type {any} */ (this.game.setup), this.game, args))
+    return problem === undefined ? this.#keep(...this.initialise(numPlayers, setupData)) : String(problem)
+  }
+
+  /** Returns the reducer's first state, and the last id. @param {number} numPlayers @param {unknown} setupData */
+  initialise(numPlayers, setupData) {
     // The default seed is the time, which a player could guess.
-    const game = { ...this.game, setup, seed: this.game.seed ?? secretSeed() }
-    return this.#keep(...withIds(0, () => InitializeGame({ game, numPlayers, setupData: copyOf(setupData) })))
+    const game = { ...this.game, seed: this.game.seed ?? secretSeed() }
+    return withIds(0, () => InitializeGame({ game, numPlayers, setupData: copyOf(setupData) }))
+  }
+
+  /** Returns the reducer's next state, and the last id. @param {any} state @param {number} lastId @param {any} action */
+  apply(state, lastId, action) {
+    return withIds(lastId, () => this.reduce(state, action))
+  }
+
+  // The builder gets only the engine of a bundle.
+  positionOf = positionOf
+  isRefusal = (/** @type {unknown} */ error) => error instanceof Refusal
+
+  /** @param {Match} match @param {string} playerID @param {Function | undefined} [enumerate] @returns {Action[]} */
+  enumerated(match, playerID, enumerate = this.game.ai?.enumerate) {
+    if (!enumerate) return []
+    const { G, ctx } = positionOf(match)
+    return Array.from(enumerate(G, ctx, playerID) ?? [], (/** @type {any} */ entry) => {
+      const { type, args = [] } = entry.payload ?? { type: entry.move ?? entry.event, args: entry.args }
+      const isEvent = 'event' in entry || entry.type === 'GAME_EVENT'
+      return { action: `${isEvent ? 'events' : 'moves'}.${type}`, args: JSON.stringify(Array.isArray(args) ? args : [args]) }
+    })
   }
 
   /** @param {Position} match @param {string} playerID */
@@ -127,10 +165,59 @@ export class Engine {
    * @param {string} playerID
    * @param {Action} choice
    * @param {boolean} [isOffered] Whether the sender may use the action.
-   * @returns {{ match: Match, entries: LogEntry[], gameover?: unknown }}
+   * @returns {Step}
    */
   play(match, playerID, choice, isOffered = this.offers(choice)) {
+    const step = this.#step(match, playerID, choice, isOffered)
+    const { sealed } = match
+    const [entry] = step.entries
+    const name = entry?.action.type === 'MAKE_MOVE' && entry.action.payload.type
+    const isSecret = this.hasSecrets && name && this.#hasSecretArguments(match, step.match, playerID, choice)
+    if (isSecret) step.entries[0] = { ...entry, redact: true }
+    // A later call may repeat a secret, and so change nothing.
+    step.match.sealed = isSecret && !sealed?.includes(name) ? [...(sealed ?? []), name] : sealed
+    return step
+  }
+
+  /** Whether the log must hide a move's arguments, although the game does not say so. @param {Match} before @param {Match} after @param {string} playerID @param {Action} choice */
+  #hasSecretArguments(before, after, playerID, choice) {
+    const [name, args] = [choice.action.slice('moves.'.length), argumentsOf(choice.args)]
+    if (args.length === 0) return false
+    const start = detached(this.wholeView(positionOf(before)), after, before)
+    if (/** @type {any} */ (this.game.flow.getMove(start.ctx, name, playerID)).redact !== undefined) return false
+    if (before.sealed?.includes(name)) return true
+    const viewers = [...playersOf(start.ctx).filter(other => other !== playerID), null]
+    /** @param {unknown[]} given @param {Match} result */
+    const isSecret = (given, result) => {
+      const changes = changesOf({ ...start, ctx: null }, { ...detached(this.wholeView(positionOf(result)), result, before), ctx: null })
+      return viewers.some(viewer => {
+        const [earlier, later] = [before, result].map(match => once(() => JSON.parse(this.viewJson(match, viewer))))
+        try {
+          return isSecretFrom(given, changes, earlier, later)
+        } catch {
+          // Many a `playerView` fails for a spectator, who then gets nothing.
+          return viewer !== null
+        }
+      })
+    }
+    if (isSecret(args, after)) return true
+    // A bid of 0 or a vote of no may change nothing, so another one is tried.
+    const raised = JSON.stringify(args, (_, value) => (value === 0 ? 1 : value === false || value))
+    if (raised === JSON.stringify(args)) return false
+    try {
+      const other = this.#step(before, playerID, { ...choice, args: raised }, true).match
+      const looksTheSame = viewers.some(viewer => this.viewJson(other, viewer) === this.viewJson(after, viewer))
+      return looksTheSame && isSecret(JSON.parse(raised), other)
+    } catch {
+      return false
+    }
+  }
+
+  /** @param {Match} match @param {string} playerID @param {Action} choice @param {boolean} isOffered @returns {Step} */
+  #step(match, playerID, choice, isOffered) {
     const { action, args, stateID = match._stateID } = choice
+    // A view may have changed a variable.
+    mayChangeModuleData()
     const position = positionOf(match)
     if (!isOffered || !this.isActive(position, playerID)) throw new Refusal(NOT_NOW)
     const [kind, name = null] = /** @type {[keyof typeof TYPES, string?]} */ (action.split(/\.(.*)/s))
@@ -155,7 +242,8 @@ export class Engine {
     // The game may change its arguments.
     const made = this.#usesHidden && name !== null ? JSON.stringify(reduced) : undefined
     const drawn = drawsOf(position)
-    const [next, lastId] = withIds(match.lastId, () => this.reduce(/** @type {any} */ (state), /** @type {any} */ (reduced)))
+    mayChangeModuleData()
+    const [next, lastId] = this.apply(state, match.lastId, reduced)
     const cause = next.transients?.error?.payload
     // Later versions forbid events in hooks in which earlier ones allowed them.
     if (cause?.plugin === 'events')
@@ -163,15 +251,16 @@ export class Engine {
     // Earlier versions refuse an action by changing nothing.
     const isUnchanged = name === null ? next._undo.length === state._undo.length : next._stateID === state._stateID && kind !== 'plugins'
     if (next.transients?.error || isUnchanged) throw name === null ? nothing() : new Refusal(NOT_ALLOWED)
-    const kept = this.#keep(next, lastId)
+    const hasChangedModuleData = keepChanges()
+    const [kept, gameover] = [this.#keep(next, lastId), copyOf(next.ctx.gameover)]
     if (kind === 'undo' && this.hasRevealed(match, playerID)) throw new Refusal(REVEALED)
     const last = kept._undo.length > 1 && name !== null ? kept._undo.at(-1) : undefined
     // An action without an entry of its own is undone with the one before, and only that one is played again.
     if (last && (drawsOf(next) !== drawn || last.made)) last.isFinal = true
-    // Copies of G share its constants, so a move that changes one cannot be watched.
-    if (last && made && hasChangedConstants()) last.isFinal = true
+    // Copies of G share the module data, so a move that changes it cannot be watched.
+    if (last && made && hasChangedModuleData) last.isFinal = true
     if (last && made) last.made ??= made
-    return { match: kept, entries: next.deltalog ?? [], gameover: next.ctx.gameover }
+    return { match: kept, entries: [...(next.deltalog ?? [])], gameover }
   }
 
   /** Whether the move that an undo takes back has drawn a random number, or used what its player could not see. @param {Match} match @param {string} playerID */
@@ -179,28 +268,25 @@ export class Engine {
     const [earlier, { made, isFinal }] = match._undo.slice(-2)
     if (isFinal || !made || !this.#usesHidden) return Boolean(isFinal)
     const start = { position: earlier.position || match.position }
-    const [before, after] = [start, match].map(it => {
-      const [real, shown] = [this.wholeView(positionOf(it)), this.view(positionOf(it), playerID)]
-      return { G: hiddenOf(real.G, shown.G), plugins: hiddenOf(real.plugins, shown.plugins) }
-    })
+    /** @param {{ position: string }} it @param {string} viewer */
+    const seenBy = (it, viewer) => copyOf(this.view(positionOf(it), viewer))
+    const [[real, shown], [now, shownNow]] = [start, match].map(it => [copyOf(this.wholeView(positionOf(it))), seenBy(it, playerID)])
+    const [before, after] = [hiddenOf(real.G, shown.G), hiddenOf(now.G, shownNow.G)]
     // What a move reads through a plugin cannot be watched.
-    if (before.plugins || JSON.stringify(before) !== JSON.stringify(after)) return true
-    const now = positionOf(match)
-    if (changesSight(positionOf(start).G, now.G, G => this.view({ ...now, G }, playerID).G)) return true
-    const state = { ...positionOf(start), _stateID: 0, _undo: [], _redo: [] }
-    /** @param {string} viewer @param {object} [changes] */
-    const seenBy = (viewer, changes) => {
-      const position = positionOf(start)
-      if (changes) Object.assign(position.G, changes)
-      return this.view(position, viewer).G
+    if (hiddenOf(real.plugins, shown.plugins) || hiddenOf(now.plugins, shownNow.plugins)) return true
+    if (JSON.stringify(before) !== JSON.stringify(after)) return true
+    const see = (/** @type {unknown} */ G) => this.view({ ...copyOf({ ...now, G: null }), G }, playerID).G
+    if (addsToState(now.G, shownNow.G, see) || changesSight(real.G, now.G, see)) return true
+    const others = playersOf(real.ctx).flatMap(other => (other === playerID ? [] : [seenBy(start, other).G]))
+    /** @param {string} key @param {unknown} value */
+    const shownWith = (key, value) => {
+      const position = copyOf(real)
+      define(position.G, key, value)
+      return this.view(position, playerID).G
     }
-    return this.#usesHidden(state, JSON.parse(made), {
-      real: positionOf(start).G,
-      shown: seenBy(playerID),
-      others: playersOf(state.ctx).flatMap(other => (other === playerID ? [] : [seenBy(other)])),
-      playerID,
-      shownWith: (key, value) => seenBy(playerID, { [key]: value }),
-    })
+    const state = { ...positionOf(start), _stateID: 0, _undo: [], _redo: [] }
+    mayChangeModuleData()
+    return this.#usesHidden(state, JSON.parse(made), { real: real.G, shown: shown.G, others, playerID, shownWith })
   }
 
   /**
@@ -217,9 +303,7 @@ export class Engine {
     for (const { name, playerView: filter } of this.game.plugins ?? []) {
       if (filter) Object.assign(filtered, { [name]: { data: filter({ G, ctx, game: this.game, data: plugins[name]?.data, playerID }) } })
     }
-    const view = { G: shown, ctx, plugins: filtered }
-    // Other copies of the position share its constants.
-    return hasChangedConstants() ? copyOf(view) : view
+    return { G: shown, ctx, plugins: filtered }
   }
 
   /** Returns a position without its seed. @param {Position} position @returns {Position} */
@@ -227,10 +311,13 @@ export class Engine {
 
   /** Returns `view` as JSON. As on boardgame.io's socket, what JSON lacks is lost. @param {Match} match @param {string | null} playerID */
   viewJson(match, playerID) {
-    if (this.hasSecrets || this.#shown.position !== match.position) {
-      this.#shown = { position: match.position, json: JSON.stringify(this.view(positionOf(match), playerID)) }
-    }
-    return this.#shown.json
+    const { position } = match
+    if (!this.#shown.some(it => it.position === position))
+      this.#shown = [{ position, views: new Map() }, ...this.#shown].slice(0, SHOWN_MAX)
+    const { views } = /** @type {{ views: Map<string | null, string> }} */ (this.#shown.find(it => it.position === position))
+    const viewer = this.hasSecrets ? playerID : null
+    if (!views.has(viewer)) views.set(viewer, JSON.stringify(this.view(positionOf(match), playerID)))
+    return String(views.get(viewer))
   }
 
   /** Turns the reducer's result into a match. @param {import('boardgame.io').State} state @param {number} lastId @returns {Match} */
@@ -251,6 +338,16 @@ export class Engine {
   }
 }
 
+/** Copies a position if these matches have edited the module data, which it may share. @param {Position} position @param {Match[]} matches */
+const detached = (position, ...matches) => (matches.some(it => it.position.includes('"edits":')) ? copyOf(position) : position)
+
+/** @template T @param {() => T} compute @returns {() => T} */
+function once(compute) {
+  /** @type {[T] | undefined} */
+  let result
+  return () => (result ??= [compute()])[0]
+}
+
 /** @param {string} text */
 function argumentsOf(text) {
   let args
@@ -258,7 +355,5 @@ function argumentsOf(text) {
     args = JSON.parse(text)
   } catch {}
   if (!Array.isArray(args)) throw new Refusal('The arguments must be a list in JSON, such as [3, "a"].')
-  // `G.hands[name].size = 0` would change every object, also in the other battles of this interpreter.
-  if (JSON.stringify(args).includes('"__proto__"')) throw new Refusal(NOT_ALLOWED)
   return args
 }

@@ -11,10 +11,11 @@ import { parseEnv } from 'node:util'
 import { variableAdviceFor } from './advice.js'
 import { commonOptions, OWN_DIR, ownFilesOf, rulesOptions } from './bundler.js'
 import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
-import { withListedClasses } from './classes.js'
+import { withListedModuleData } from './classes.js'
 import { inspectRules, replace, writeRules } from './output.js'
 import { findPackage, importPackage, readText } from './project.js'
 import { importsOf, readServerFile } from './server-file.js'
+import { trialOf } from './trial.js'
 import { Evaluator } from './values.js'
 
 /**
@@ -126,8 +127,6 @@ async function describe(path, root, options, { warn, watch }) {
     } finally {
       for (const file of values.files.keys()) watch(file)
     }
-    if (options.production && server.apiPort && !process.env.API_SECRET)
-      warn("`apiPort` is ignored, so the lobby is public on the nodes' port. If only your backend may call it, set API_SECRET")
     if (env.API_SECRET && (options.production || !process.env.API_SECRET)) {
       const text = `${process.env.API_SECRET ? 'the environment' : relative('.', stored)} has API_SECRET, but the lobby asks for it only if the nodes have that setting`
       const isError = !process.env.API_SECRET
@@ -137,8 +136,8 @@ async function describe(path, root, options, { warn, watch }) {
   const isSettled = (/** @type {string} */ flag) =>
     flag in options || (flag === 'site' && options['no-site']) || (/port$/.test(flag) && options.production)
   const findings = server.findings.filter(({ flag = '' }) => !isSettled(flag))
-  for (const { text } of findings.filter(it => !it.isError)) warn(text)
-  const errors = findings.filter(it => it.isError).map(it => it.text)
+  const errors = findings.filter(({ isError }) => (isError === 'deploy' ? options.production : isError)).map(it => it.text)
+  for (const { text } of findings) if (!errors.includes(text)) warn(text)
   if (options.site) server.site = { dir: resolve(options.site), place: '--site' }
   let site = server.site && !options['no-site'] ? resolve(root, server.site.dir) : undefined
   if (site) watch(site)
@@ -201,16 +200,13 @@ async function bundleGames(esbuild, source, root, { spectators, engine = 'quickj
     }
     const common = commonOptions([root], undefined, false, { ...own, define: variablesOf(source) })
     /** @type {BuildResult} */
-    const result = await esbuild.build(rulesOptions(common, own, () => false)).catch(({ errors, message }) => {
+    const built = await esbuild.build(rulesOptions(common, own, () => false)).catch(({ errors, message }) => {
       const { location, text = message } = errors?.[0] ?? {}
       const file = location && resolve(root, location.file.replace(/\?game$/, ''))
       if (file) watch(file)
       throw new Error(`${file ? `${relative('.', file)}:${location.line}` : source.place}: ${text}`)
     })
-    result.outputFiles = result.outputFiles?.map(({ path, text, contents, hash }) => ({
-      ...{ path, contents, hash },
-      text: path === outfile ? withListedClasses(parse, text) : text,
-    }))
+    const result = withListedModuleData(parse, built, outfile, root)
     const files = ownFilesOf(result.metafile?.inputs ?? {})
       .map(file => resolve(root, file))
       .filter(file => dirname(file) !== OWN_DIR && existsSync(file))
@@ -259,7 +255,7 @@ function isRules(file, text, ruleFiles) {
 }
 
 /** Throws if a game cannot be served, and warns if it may not work. @param {Bundled} built @param {Options} options @param {Observer['warn']} warn */
-function check({ game, engine, warned, name, place, version, minor }, options, warn) {
+function check({ game, engine, name, place, version, minor }, options, warn) {
   if (game.minPlayers > SEATS_MAX)
     throw new Error(`${place}: ${name} needs ${game.minPlayers} players, but a match has at most ${SEATS_MAX}`)
   if (game.maxPlayers > SEATS_MAX) warn(`${place}: ${name} allows ${game.maxPlayers} players, but a match has at most ${SEATS_MAX}`)
@@ -269,13 +265,6 @@ function check({ game, engine, warned, name, place, version, minor }, options, w
   }
   if (minor === 39 && Number.parseInt(version.split('.')[2], 10) < 13)
     warn(`a client of boardgame.io ${version} freezes after a lost connection until its player moves: install 0.39.16 and rebuild the site`)
-  try {
-    engine.start(game.minPlayers ?? 2, undefined)
-  } catch {
-    // It may need setupData, or another number of players.
-  }
-  const [loss] = warned ?? []
-  if (loss) warn(`${place}: ${loss}`)
 }
 
 /**
@@ -308,7 +297,8 @@ export async function buildServers(paths, out, options, observer) {
     if (games.length === 0) throw new Error(`${relative('.', String(path))} has no games`)
     const ruleFiles = games.flatMap(it => it.files)
     const isInGame = (/** @type {string | undefined} */ file) => ruleFiles.some(it => it === file)
-    for (const { text, files, imported } of server.effects) if (files.some(isInGame) && !isInGame(imported)) warn(text)
+    const effects = server.effects.filter(({ file, imported }) => !options.game && !isInGame(file) && (!imported || isInGame(imported)))
+    if (effects.length > 0) throw new Error([...new Set(effects.map(it => it.text))].join('\n'))
     const sources = sourcesIn(options.sources?.map(it => resolve(it)) ?? projectOf(root, ruleFiles), server.site, observer)
     const texts = sources.map(file => readText(file, { fatal: false }))
     const code = texts.map((text, at) => boardCodeOf(text, isRules(sources[at], text, ruleFiles)))
@@ -337,6 +327,12 @@ export async function buildServers(paths, out, options, observer) {
       packs.push({ ...built, esbuild, root, calls, site, manifest: { ...manifest, assets: site && 'site', boardgame } })
     }
   }
+
+  const faults = []
+  for (const pack of options.production ? packs : []) {
+    for (const { isError, text } of await trialOf(pack, packs.length)) isError ? faults.push(text) : warn(text)
+  }
+  if (faults.length > 0) throw new Error(faults.join('\n'))
 
   const dirs = packs.map(({ name }, at) => join(out, `${String(at).padStart(3, '0')}-${name.replace(/[^\w-]/g, '_').slice(0, 64)}`))
   for (const dir of existsSync(out) ? readdirSync(out).map(it => join(out, it)) : []) {

@@ -1,102 +1,71 @@
 // Keeps a game's state as text, which the interpreter copies, stores and loads much faster than a tree of objects.
 //
-// Games keep `undefined`, `NaN`, `Infinity` and dates in G, and boardgame.io's own server preserves them in memory. The text
-// therefore lists them beside the JSON.
+// boardgame.io's own server keeps a state in memory, with all that JSON lacks. The text therefore lists those values beside
+// the JSON. What it cannot restore is refused.
 
-import { constantOf, numbering, revertConstants, setConstants } from './constants.js'
-import { dataOf, instanceOf, isWhole } from './instances.js'
+/** @import { Edit } from './module-data.js' */
+
+import { arrayOf, dataOf, instanceOf, isDense, isObject, isWhole } from './instances.js'
+import { applyEdits, currentEdits, nameAt, numberOf, prototypes, valueAt } from './module-data.js'
 
 /** Values in one state. It keeps a move such as `G.cells[1e6] = 1` from making every later move slow. */
 const VALUES_MAX = 50_000
 
-/** @typedef {[path: (string | number)[], value: string]} Special A value that JSON lacks: `@TIME`, `#CLASS`, `=N` for the Nth of those again, or `!N` for a constant. */
+/**
+ * @typedef {[path: (string | number)[], code: string]} Special A value that JSON lacks. It follows all that it holds.
+ * The code is `undefined`, a number, `nBIGINT`, `@TIME`, `&N` for module data, `?NAME` for what could not be stored in a
+ * variable, `[` for an array with holes or named members, `#CLASS`, `+` for a shared object, or `=N` for the Nth `#` or `+`.
+ */
 
-/** The prototypes whose instances a state may hold. @type {object[]} */
-let prototypes = []
-/** Their places in that list. @type {Map<object, number>} */
-let classOf = new Map()
-/** @type {((text: string) => void) | undefined} */
-let reportLoss
+/** @param {string} reason */
+const unstorable = reason => new TypeError(`the state cannot be stored, because ${reason}`)
+
+/** Whether a prototype adds members to those of an object. @param {object | null} prototype @returns {boolean} */
+const hasMembers = prototype =>
+  prototype !== Object.prototype &&
+  (prototype === null || Reflect.ownKeys(prototype).some(key => key !== 'constructor') || hasMembers(Object.getPrototypeOf(prototype)))
 
 /**
- * Makes a state keep each `Map`, `Set` and instance of these classes. Functions and other methods are then left out and
- * reported: a move that calls one fails, but most games never do, because their clients get only JSON.
- * @param {Function[]} classes
- * @param {object[]} made The instances that the game has made while it loaded.
- * @param {(text: string) => void} report
+ * Returns JSON's part of a value, and the rest.
+ * @param {object} root
+ * @param {() => Edit[]} editsOf
+ * @param {boolean} isOutside Whether the root is no part of G.
+ * @param {Set<object>} shared The plain objects that it has in several places. If this finds more, it begins again.
+ * @returns {[unknown, Special[]]}
  */
-export function keepInstances(classes, made, report) {
-  prototypes = [Object, Array, Map, Set, ...classes].map(it => it.prototype).filter(it => it && !(it instanceof Date))
-  classOf = new Map(prototypes.map((it, at) => [it, at]))
-  setConstants(made, prototype => classOf.has(prototype))
-  reportLoss = report
-}
-
-/** @param {string} text @param {boolean} isSilent Whether the game would go on with a wrong value. */
-function lose(text, isSilent) {
-  if (!reportLoss || isSilent) throw new TypeError(`the state must be plain data, but ${text}`)
-  reportLoss(text)
-}
-
-/** Returns the members that a prototype adds to those of an object. @param {object | null} prototype @returns {[string, PropertyDescriptor][]} */
-function membersOf(prototype) {
-  if (prototype === null || prototype === Object.prototype) return []
-  const own = Object.entries(Object.getOwnPropertyDescriptors(prototype)).filter(([name]) => name !== 'constructor')
-  return [...own, ...membersOf(Object.getPrototypeOf(prototype))]
-}
-
-/** Returns a value as text. Throws if it contains something that cannot be kept. @param {object} root @returns {string} */
-export function pack(root) {
+function encode(root, editsOf, isOutside = false, shared = new Set()) {
+  const [sharedBefore, wasOutside] = [shared.size, isOutside]
   let left = VALUES_MAX
+  let numbered = 0
   /** @type {Special[]} */
   const special = []
   /** @type {Special[0]} */
   const path = []
-  /** @type {Map<object, { number: number, size: number }> | undefined} */
-  let instances
-  /** The instances on the path. A move changes what they hold in place, so its identity matters too. @type {object[]} */
-  const holders = []
-  /** @type {ReturnType<typeof numbering> | undefined} */
-  let numberOf
+  /** The objects so far. One on the path has `null`, and one without a number its size. @type {Map<object, { number: number, size: number } | number | null>} */
+  const seen = new Map()
+  /** @type {Edit[]} */
+  let edits = []
   /** @param {number} values */
   function count(values) {
     if ((left -= values) < 0) throw new RangeError(`the state has more than ${VALUES_MAX} values`)
   }
-  /** Returns how to restore an instance, or an object inside one. @param {object} object @param {number} known */
-  function visitKept(object, known) {
-    instances ??= new Map()
-    numberOf ??= numbering()
-    const [earlier, constant, before] = [instances.get(object), numberOf(object), left]
-    if (constant !== undefined) return `!${constant}`
-    // JSON repeats an object in each of its places, so each counts.
-    if (earlier) return count(earlier.size) ?? `=${earlier.number}`
-    if (holders.includes(object)) lose(`"${path.at(-1)}" contains itself`, true)
-    if (!isWhole(object)) lose(`"${path.at(-1)}" has a getter of its own, or a field that JSON leaves out`, true)
-    holders.push(object)
-    visit(dataOf(object))
-    holders.pop()
-    instances.set(object, { number: instances.size, size: before - left })
-    return `#${known}`
+  /** Returns the placeholder, without which a key would lose its place among the others. @param {string} code */
+  function note(code) {
+    special.push([[...path], code])
+    return null
   }
-  /** @param {any} object @param {object | null} prototype */
-  function visitInstance(object, prototype) {
-    if (object instanceof Date) return void special.push([[...path], `@${object.getTime()}`])
-    const known = prototype === null ? undefined : classOf.get(prototype)
-    if (known !== undefined) return void special.push([[...path], visitKept(object, known)])
-    const lost = Array.isArray(object) ? [] : membersOf(prototype)
-    if (lost.length > 0) {
-      const isSilent = lost.some(([name, { get }]) => get || name === 'valueOf')
-      lose(`"${path.at(-1)}" is an instance of ${object.constructor?.name}`, isSilent)
-      // The paths of its members may not be those of its JSON.
-      if (object.toJSON) return
+  /** Returns an object itself, or a copy with placeholders. @param {any} parent @returns {any} */
+  function members(parent) {
+    const isArray = Array.isArray(parent)
+    if (isArray && (parent.length > left || !isDense(parent))) {
+      count(parent.length)
+      const data = members({ ...parent, length: parent.length })
+      return note('[') ?? data
     }
-    visit(object)
-  }
-  /** @param {any} parent */
-  function visit(parent) {
-    const keys = Array.isArray(parent) ? null : Object.keys(parent)
+    const keys = isArray ? null : Object.keys(parent)
     const { length } = keys ?? parent
     count(length)
+    let copy = parent
     for (let at = 0; at < length; at++) {
       const key = keys === null ? at : keys[at]
       const value = parent[key]
@@ -104,45 +73,111 @@ export function pack(root) {
       if (type === 'string' || type === 'boolean' || value === null) continue
       if (type === 'number' && (value === 0 ? 1 / value > 0 : value - value === 0)) continue
       path.push(key)
-      if (type === 'object') {
-        const prototype = Object.getPrototypeOf(value)
-        if (holders.length === 0 && (prototype === Object.prototype || prototype === Array.prototype)) visit(value)
-        else visitInstance(value, prototype)
-      } else if (type === 'number' || type === 'undefined') special.push([[...path], value === 0 ? '-0' : String(value)])
-      else lose(`"${key}" is a ${type}`, false)
+      const stored = type === 'object' && !isOutside ? object(value) : other(value)
       path.pop()
+      if (stored === value) continue
+      if (copy === parent) copy = dataOf(parent)
+      copy[key] = stored
     }
+    return copy
   }
-  /** Without a placeholder, a key whose value is `undefined` would lose its place among the others. @this {any} @param {string} key @param {unknown} value */
-  function storedValue(key, value) {
-    const held = this[key]
-    if (typeof held !== 'object' || held === null || !classOf.has(Object.getPrototypeOf(held))) return value ?? null
-    return numberOf?.(held) === undefined ? dataOf(held) : null
+  /** @param {any} value */
+  function other(value) {
+    const type = typeof value
+    if (type === 'number' || type === 'undefined') return note(value === 0 ? '-0' : String(value))
+    if (type === 'bigint') return note(`n${value}`)
+    const number = numberOf(value, isOutside)
+    if (number !== undefined) return note(`&${number}`)
+    // Games leave a move's `G` or `ctx` in a variable, and never read it again.
+    if (edits.length > 0 && path.length === 4 && !isStorable(value)) return note(`?${nameAt(edits[Number(path[1])][0])}`)
+    if (isObject(value)) return object(value)
+    throw unstorable(`"${path.at(-1)}" is a ${type} that was not made while the game loaded. Define it at the top level of a file`)
   }
-  visit(root)
-  const needsReplacer = instances || special.some(([, value]) => value === 'undefined')
-  return JSON.stringify([root, special], needsReplacer ? storedValue : undefined)
+  /** @param {any} value */
+  function object(value) {
+    const number = numberOf(value)
+    if (number !== undefined) return note(`&${number}`)
+    const earlier = seen.get(value)
+    if (earlier === null) throw unstorable(`"${path.at(-1)}" contains itself`)
+    if (earlier !== undefined) {
+      // A view's JSON repeats an object in each of its places, so each counts.
+      count(typeof earlier === 'number' ? earlier : earlier.size)
+      if (typeof earlier === 'number') shared.add(value)
+      return typeof earlier === 'number' ? null : note(`=${earlier.number}`)
+    }
+    seen.set(value, null)
+    const [before, prototype] = [left, Object.getPrototypeOf(value)]
+    const isPlain = prototype === Object.prototype || prototype === Array.prototype
+    const known = isPlain ? -1 : prototypes.indexOf(prototype)
+    const isInstance = known >= 0 || prototype === null
+    let stored = null
+    if (isPlain) stored = members(value)
+    else if (value instanceof Date) note(`@${value.getTime()}`)
+    else if (!isInstance && hasMembers(prototype))
+      throw unstorable(`"${path.at(-1)}" has a prototype of its own, or its class has private fields or is not at the top level of a file`)
+    else if (!isWhole(value)) throw unstorable(`"${path.at(-1)}" has a getter of its own, or a field that JSON leaves out`)
+    else stored = members(dataOf(value))
+    const isNumbered = isInstance || shared.has(value)
+    if (isNumbered) note(isInstance ? `#${known}` : '+')
+    seen.set(value, isNumbered ? { number: numbered++, size: before - left } : before - left)
+    return stored
+  }
+  let stored = members(root)
+  edits = editsOf()
+  isOutside = true
+  if (edits.length > 0)
+    stored = { ...stored, ...members({ edits: edits.map(it => it.map(part => (isObject(part) ? dataOf(part) : part))) }) }
+  return shared.size > sharedBefore ? encode(root, editsOf, wasOutside, shared) : [stored, special]
 }
 
-/** Returns a new copy of a packed value. It reverts the constants, so first pack what the game has changed. @param {string} text @returns {any} */
+/** @param {unknown} value */
+function isStorable(value) {
+  try {
+    return Boolean(encode([value], () => [], true))
+  } catch {
+    return false
+  }
+}
+
+/** Returns a value that throws on any use. @param {string} name */
+function missingFrom(name) {
+  function fail() {
+    throw unstorable(`an earlier move has left a closure, or something else that cannot be kept, in ${name}. Keep its data in G`)
+  }
+  return new Proxy(fail, new Proxy({}, { get: () => fail }))
+}
+
+/** Returns a position as text, with its edits of the module data. Throws if something cannot be kept. @param {object} root */
+export const pack = root => JSON.stringify(encode(root, currentEdits))
+
+/** Returns a new copy of a packed position. It replaces the edits of the module data, so first pack what the game has changed. @param {string} text @returns {any} */
 export function unpack(text) {
   const [root, special] = /** @type {[any, Special[]]} */ (JSON.parse(text))
   /** @type {object[]} */
-  const instances = []
-  /** @type {object[]} */
-  const constants = []
-  // An instance comes after all that it holds.
-  for (const [path, value] of special) {
-    const [parent, key] = [path.slice(0, -1).reduce((object, key) => object[key], root), path[path.length - 1]]
-    const number = Number(value.slice(1))
-    if (value[0] === '#') instances.push((parent[key] = instanceOf(prototypes[number], parent[key])))
-    else if (value[0] === '=') parent[key] = instances[number]
-    else if (value[0] === '!') constants.push((parent[key] = constantOf(number)))
-    else parent[key] = value === 'undefined' ? undefined : value[0] === '@' ? new Date(number) : Number(value)
+  const numbered = []
+  /** @type {number[]} */
+  const referred = []
+  for (const [path, code] of special) {
+    let parent = root
+    for (let at = 0; at < path.length - 1; at++) parent = parent[path[at]]
+    const [key, kind, rest] = [path[path.length - 1], code[0], code.slice(1)]
+    if (kind === '&') {
+      referred.push(Number(rest))
+      parent[key] = valueAt(Number(rest))
+    } else if (kind === '#') {
+      const prototype = prototypes[Number(rest)] ?? null
+      // An instance leads to the static fields of its class.
+      numberOf(prototype, true)
+      numbered.push((parent[key] = instanceOf(prototype, parent[key])))
+    } else if (kind === '+') numbered.push(parent[key])
+    else if (kind === '=') parent[key] = numbered[Number(rest)]
+    else if (kind === '[') parent[key] = arrayOf(parent[key])
+    else if (kind === '@') parent[key] = new Date(Number(rest))
+    else if (kind === 'n') parent[key] = BigInt(rest)
+    else if (kind === '?') parent[key] = missingFrom(rest)
+    else parent[key] = code === 'undefined' ? undefined : Number(code)
   }
-  revertConstants(constants)
-  return root
+  const { edits = [], ...position } = root
+  applyEdits(edits, referred)
+  return position
 }
-
-/** Returns a copy of a value. @param {unknown} value */
-export const copyOf = value => unpack(pack({ G: value })).G

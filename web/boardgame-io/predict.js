@@ -7,7 +7,7 @@
 import { CreateGameReducer } from 'boardgame.io/internal'
 
 // The reducer freezes what it gets and returns, and a board may change its props.
-import { copyOf } from './pack.js'
+import { copyOf } from './instances.js'
 
 /** @typedef {Pick<View, 'G' | 'plugins' | '_stateID'>} Prediction */
 /** @typedef {(view: View, playerID: string, choice: Action) => Prediction | undefined} Predict */

@@ -43,14 +43,7 @@ export class Referee {
 
   /** @param {Match} match @param {string} playerID @returns {Action[]} */
   enumerated(match, playerID) {
-    const { enumerate } = this
-    if (!enumerate) return []
-    const { G, ctx } = positionOf(match)
-    return Array.from(enumerate(G, ctx, playerID) ?? [], (/** @type {any} */ entry) => {
-      const { type, args = [] } = entry.payload ?? { type: entry.move ?? entry.event, args: entry.args }
-      const isEvent = 'event' in entry || entry.type === 'GAME_EVENT'
-      return { action: `${isEvent ? 'events' : 'moves'}.${type}`, args: JSON.stringify(Array.isArray(args) ? args : [args]) }
-    })
+    return this.engine.enumerated(match, playerID, this.enumerate)
   }
 
   /** Whether a player may send an action. An event that the game enumerates for them is a legal move too. @param {Match} match @param {string} playerID @param {Action} choice */

@@ -5,8 +5,8 @@
 
 import { CreateGameReducer } from 'boardgame.io/internal'
 
-import { revertConstants } from './constants.js'
-import { copyOf } from './pack.js'
+import { copyOf, define, isObject, memberOf } from './instances.js'
+import { isModuleData } from './module-data.js'
 import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {unknown[] | { [key: string]: Hidden }} Hidden A value and what the view has instead, or the parts that have such values. */
@@ -26,9 +26,6 @@ const RUNNING = ['moves', 'phases', 'turn', 'endIf', 'onEnd']
 /** Maximum number of hidden values that are tried in a field. With more, the field counts as hidden. */
 const TRIED_MAX = 16
 
-/** @param {unknown} value @returns {value is Record<string, any>} */
-const isObject = value => typeof value === 'object' && value !== null
-
 /** Whether a client gets less of a value than it holds. @param {any} value */
 const isOpaque = value => value instanceof Map || value instanceof Set || (typeof value?.toJSON === 'function' && !(value instanceof Date))
 
@@ -44,13 +41,13 @@ export function hiddenOf(real, shown) {
   // A count hides only the items.
   const view = isCountOf(real, shown) ? [] : shown
   if (!isObject(real) || !isObject(view)) return Object.is(real, view) ? undefined : [real, view]
-  const parts = Object.keys({ ...real, ...view }).map(key => [key, hiddenOf(real[key], view[key])])
+  const parts = Object.keys({ ...real, ...view }).map(key => [key, hiddenOf(memberOf(real, key), memberOf(view, key))])
   const hidden = parts.filter(([, part]) => part)
   return hidden.length > 0 ? Object.fromEntries(hidden) : undefined
 }
 
 /** Returns a value of the same shape, in which nothing is empty or could be a mask. @param {unknown} value @returns {unknown} */
-function marked(value) {
+export function marked(value) {
   if (!isObject(value)) return MARK
   const parts = Object.entries(value).map(([key, part]) => [key, marked(part)])
   if (parts.length === 0) parts.push(['0', MARK])
@@ -143,7 +140,7 @@ function watched(value, sight, stop, { isPublic, nearby }) {
     /** @type {Sight['shownWith']} */
     const shownWithInner = (inner, other) => {
       const copy = copyOf(real[key])
-      copy[inner] = other
+      define(copy, inner, other)
       return shownWith(key, copy)[key]
     }
     const part = { real: real[key], shown: view[key], others: others.map(other => other?.[key]), playerID, shownWith: shownWithInner }
@@ -185,7 +182,7 @@ export function watcherOf(game) {
       return isPlain ? Object.fromEntries(Object.entries(part).map(([key, value]) => [key, wrapped(value)])) : part
     }
     return (/** @type {any} */ first, /** @type {unknown[]} */ ...rest) => {
-      const G = watch(copyOf(TAKES_CONTEXT ? first.G : first))
+      const G = watch(copyOf(TAKES_CONTEXT ? first.G : first, isModuleData))
       part(TAKES_CONTEXT ? { ...first, G } : G, ...rest)
       return part(first, ...rest)
     }
@@ -223,6 +220,38 @@ const partAt = (value, path) => path.reduce((part, key) => (isObject(part) ? par
 const leavesOf = (value, path = []) => (isObject(value) ? Object.keys(value).flatMap(key => leavesOf(value[key], [...path, key])) : [path])
 
 /**
+ * Whether a view that hides something has a member that G lacks. That may be a hint from a secret, which tells something
+ * new after a move even if it stays the same. Only the length of a list beside it is known to be none.
+ * @param {unknown} real
+ * @param {unknown} shown
+ * @param {(G: unknown) => unknown} see The player's view of a G.
+ */
+export function addsToState(real, shown, see) {
+  if (valuesOf(hiddenOf(real, shown), 'object').length === 0) return false
+  /** @param {string[]} path @param {string} key */
+  function isCount(path, key) {
+    const [parent, count] = [partAt(real, path), partAt(shown, [...path, key])]
+    return Object.keys(parent).some(name => {
+      if (!isCountOf(parent[name], count)) return false
+      const G = copyOf(real)
+      const list = partAt(G, [...path, name])
+      list.push(list[0])
+      try {
+        return partAt(see(G), [...path, key]) === count + 1
+      } catch {
+        return false
+      }
+    })
+  }
+  /** @param {any} own @param {unknown} seen @param {string[]} path @returns {boolean} */
+  const adds = (own, seen, path) =>
+    isObject(own) &&
+    isObject(seen) &&
+    Object.keys(seen).some(key => (Object.hasOwn(own, key) ? adds(own[key], seen[key], [...path, key]) : !isCount(path, key)))
+  return adds(real, shown, [])
+}
+
+/**
  * Whether an action has changed something by which `playerView` decides what to hide, such as a scout's position. Seeing
  * nothing there is a secret too, so the views are compared as if there were something everywhere.
  * @param {unknown} before G before the action.
@@ -235,7 +264,7 @@ export function changesSight(before, after, see) {
   const kept = leaves.filter(path => partAt(before, path) === partAt(after, path))
   const changed = leaves.filter(path => partAt(before, path) !== partAt(after, path))
   const newValues = changed.map(path => partAt(after, path))
-  /** Returns which unchanged values the view shows, if they all equal `filler`. @param {unknown} position @param {unknown} filler @param {number} distance */
+  /** Returns which unchanged values the view shows, and what it has instead of the others, if they all equal `filler`. @param {unknown} position @param {unknown} filler @param {number} distance */
   function shownOf(position, filler, distance) {
     const G = copyOf(position)
     /** @param {string[]} path @param {unknown} value */
@@ -245,10 +274,9 @@ export function changesSight(before, after, see) {
     for (const path of filled) put(path, filler)
     if (typeof filler === 'number') for (const path of changed.filter(isLike)) put(path, filler + distance)
     try {
-      const view = see(G)
-      return filled.map(path => partAt(view, path) === filler).join()
+      const view = see(copyOf(G))
+      return JSON.stringify([filled.map(path => partAt(view, path) === filler), hiddenOf(G, view)])
     } catch {
-      revertConstants()
       return null
     }
   }

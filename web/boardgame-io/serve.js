@@ -9,7 +9,8 @@ import { boardCalls } from './board.js'
 import { checkGame, stylesOf } from './check.js'
 import { partOf } from './log.js'
 import { Engine, playersOf, positionOf, Refusal } from './match.js'
-import { keepInstances } from './pack.js'
+import { marked } from './reveals.js'
+import { STAMP } from './version.js'
 
 /** @typedef {number | null} Viewer A seat, or a spectator. */
 /** @typedef {{ type: string, name?: string, args?: string, stateID: number }} Sent A client's action. `args` is JSON. */
@@ -34,21 +35,36 @@ export function toMatchRules(game, { minor, spectators }) {
   /** @type {Set<string>} */
   const warned = new Set()
   const warnOnce = (/** @type {string} */ text) => warned.has(text) || warned.size >= WARNINGS_MAX || (warned.add(text), console.warn(text))
-  // classes.js has made the lists. What a later call adds would not be the same in each process.
-  const [classes, made] = ['serverv2Classes', 'serverv2Instances'].map(name => {
-    const list = Reflect.get(globalThis, name) ?? []
-    Reflect.set(globalThis, name, { push() {} })
-    return list
-  })
-  keepInstances(classes, made, text => warnOnce(`the stored state loses functions, and the methods of a class in a function: ${text}`))
 
-  /** Returns the position that a spectator may see, if any. @param {Match} match @param {(playerID: string) => string} seen @param {FindSecret} findSecret */
-  function guarded(match, seen, findSecret) {
+  let isProbed = false
+  /**
+   * Shows `findSecret` a position in which no secret equals its mask. It remembers what it finds, so spectators do not lose
+   * their state just when a secret appears.
+   * @param {Match} match @param {FindSecret} findSecret
+   */
+  function probe(match, findSecret) {
+    isProbed = true
+    const filled = () => {
+      const position = engine.wholeView(positionOf(match))
+      return { ...position, G: marked(position.G) }
+    }
+    try {
+      const [shown, ...views] = [null, ...playersOf(filled().ctx)].map(playerID =>
+        JSON.parse(JSON.stringify(engine.view(filled(), playerID))),
+      )
+      findSecret(shown, views, filled())
+    } catch {
+      // `playerView` cannot work with the marks.
+    }
+  }
+
+  /** Returns the position that a spectator may see, if any. @param {Match} match @param {FindSecret} findSecret */
+  function guarded(match, findSecret) {
     const shown = engine.viewJson(match, null)
     if (spectators) return shown
-    const real = engine.wholeView(positionOf(match))
-    const views = playersOf(real.ctx).map(playerID => JSON.parse(seen(playerID)))
-    const secret = findSecret(JSON.parse(shown), views, real)
+    if (!isProbed) probe(match, findSecret)
+    const views = playersOf(JSON.parse(shown).ctx).map(playerID => JSON.parse(engine.viewJson(match, playerID)))
+    const secret = findSecret(JSON.parse(shown), views, engine.wholeView(positionOf(match)))
     if (secret === null) return shown
     warnOnce(`spectators get no state, because not every player sees ${secret}: hide it from the playerID null, or pass --spectators`)
     return null
@@ -56,15 +72,13 @@ export function toMatchRules(game, { minor, spectators }) {
 
   /** Returns the viewers' states as a list in JSON, or a single one if all get the same. @param {Match} match @param {Viewer[]} viewers @param {FindSecret} findSecret */
   function viewsOf(match, viewers, findSecret) {
-    /** @type {Record<string, string>} */
-    const known = {}
-    const seen = (/** @type {string} */ playerID) => (known[playerID] ??= engine.viewJson(match, playerID))
+    const seen = (/** @type {string} */ playerID) => engine.viewJson(match, playerID)
     const stateOf = (/** @type {string | null} */ position) =>
       position && `${position.slice(0, -1)},"_undo":[],"_redo":[],"_stateID":${match._stateID}}`
     if (!engine.hasSecrets) return viewers.length > 0 ? `[${stateOf(seen('0'))}]` : '[]'
     const states = viewers.map(viewer => {
       try {
-        return stateOf(viewer === null ? guarded(match, seen, findSecret) : seen(String(viewer)))
+        return stateOf(viewer === null ? guarded(match, findSecret) : seen(String(viewer)))
       } catch (error) {
         // Many a `playerView` fails for a spectator. One viewer must not stop the match.
         if (viewer === null) warnOnce('spectators get no state, because playerView fails for the playerID null')
@@ -96,11 +110,8 @@ export function toMatchRules(game, { minor, spectators }) {
   /** @type {Record<string, (call: any, findSecret: FindSecret) => string>} */
   const calls = {
     start({ numPlayers, setupData }) {
-      // As with a move's arguments, `table[name].size = 0` would change every object of the interpreter.
-      if (JSON.stringify(setupData)?.includes('"__proto__"')) throw new Refusal('That setupData is not allowed.')
-      const problem = engine.game.validateSetupData?.(setupData, numPlayers)
-      if (problem !== undefined) throw new Refusal(String(problem))
       const match = engine.start(numPlayers, setupData)
+      if (typeof match === 'string') throw new Refusal(match)
       return `{${stored(match, positionOf(match).ctx.gameover)}}`
     },
     move({ state, seat, action, viewers }, findSecret) {
@@ -122,6 +133,7 @@ export function toMatchRules(game, { minor, spectators }) {
         throw error
       }
     },
+    $adapter: STAMP,
     // The game has matches instead of battles.
     hasBots: false,
     start: () => ({}),
@@ -130,6 +142,6 @@ export function toMatchRules(game, { minor, spectators }) {
     end: () => ({ undecided: true }),
   }
   // The build defines this function, to inspect the game.
-  Reflect.get(globalThis, 'serverv2Inspect')?.({ game, options: {}, engine, rules, warned, styles: stylesOf(game) })
+  Reflect.get(globalThis, 'serverv2Inspect')?.({ game, options: {}, engine, rules, styles: stylesOf(game) })
   return rules
 }

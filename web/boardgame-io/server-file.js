@@ -4,12 +4,13 @@
 /** @import { File, Node } from './syntax.js' */
 /** @import { Evaluator } from './values.js' */
 
-import { bare, bindingOf, changeAt, contains, declarerOf, isCall, isFunction, moduleOf, placeOf, textOf, usesOf, within } from './syntax.js'
+import { bare, bindingOf, changeAt, contains, isCall, isFunction, moduleOf, placeOf, textOf, usesOf, within } from './syntax.js'
+import { importOf, touchesOf } from './touches.js'
 import { Fields, Named, Unknown } from './values.js'
 
 /** @typedef {{ path: string, text: string, place: string, env?: Evaluator['env'] }} GameSource A module that exports a game or a list of them, in place of the file `path`. */
-/** @typedef {{ isError: boolean, text: string, flag?: string }} Finding `flag` settles it. */
-/** @typedef {{ text: string, files: string[], imported?: string }} Effect A statement that runs code of these files of the project, and so may change a game. */
+/** @typedef {{ isError: boolean | 'deploy', text: string, flag?: string }} Finding `flag` settles it. */
+/** @typedef {{ text: string, file?: string, imported?: string }} Effect Code that may change a game, if `imported` is unset or part of one, and its `file` is not. */
 /**
  * @typedef {object} ServerFile
  * @property {GameSource[]} games
@@ -28,9 +29,16 @@ const LOGIN = /^(authenticate|generate)Credentials$/
 /** The call that starts a server of Koa, Express or Node. */
 const LISTENS = /\(\)\.listen$/
 const DATABASE = /^(\.app\.context)?\.db/
+/** What cannot keep anybody out of the lobby: these packages' middleware, and a route with a fixed path outside it. */
+const OPEN_MIDDLEWARE = /^(@koa\/cors|koa2?-(cors|compress|sslify|logger|helmet|body|bodyparser|etag|conditional-get|favicon))(\.\w+)?\(\)$/
+const OTHER_PATH = /^\/(?!games\b)([\w.-]+(\/.*)?)?$/i
+const ROUTE = /^\.router(\.\w+\(\))*\.(get|post|put|patch|delete|del|all|use)$/
+const APP_SETTING = /^\.app\.(on|proxy|keys|silent)$/
 const DECISION = /^(If|Throw)Statement$|^(Conditional|Logical)Expression$/
 /** Files that are searched for the call of `Server`. */
 const FILES_MAX = 200
+/** Files that are searched for changes of a game. */
+const FILES_READ_MAX = 2_000
 const QUOTE_CHARS = 60
 const NOTES = {
   db: '`db` is ignored: the cluster stores the matches, and does not import earlier ones. --keep sets their expiry',
@@ -43,9 +51,6 @@ function quote(node) {
   const text = textOf(node).replace(/\s+/g, ' ')
   return `\`${text.length > QUOTE_CHARS ? `${text.slice(0, QUOTE_CHARS)}…` : text}\``
 }
-
-/** @param {Node} node @returns {string | undefined} */
-const importOf = node => (node.source ?? (node.callee?.name === 'require' ? node.arguments[0] : undefined))?.value
 
 /** Returns the names of the files and packages that a file imports. @param {File} file @returns {string[]} */
 export const importsOf = ({ nodes }) => nodes.flatMap(it => importOf(it) ?? [])
@@ -61,21 +66,23 @@ class Reader {
   result = { games: [], findings: [], effects: [] }
   /** What has been named as a whole. @type {Node[]} */
   #named = []
+  /** The calls of `run`. @type {Node[]} */
+  #runs = []
 
   /** @param {Evaluator} values */
   constructor(values) {
     this.values = values
   }
 
-  /** @param {Node} node @param {string} text @param {{ isError?: boolean, flag?: string }} [more] */
+  /** @param {Node} node @param {string} text @param {{ isError?: Finding['isError'], flag?: string }} [more] */
   #report(node, text, { isError = false, flag } = {}) {
     this.result.findings.push({ isError, text: `${placeOf(node)}: ${text}`, flag })
   }
 
-  /** @param {Node} node @param {string} what */
-  #reportLogin(node, what) {
+  /** @param {Node} node @param {string} what @param {Finding['isError']} [isError] */
+  #reportLogin(node, what, isError = true) {
     const advice = 'Pass --ignore-auth to let anybody join. With API_SECRET on the nodes, only your own backend can call the lobby'
-    this.#report(node, `${what}, and no such check can run here. ${advice}`, { isError: true, flag: 'ignore-auth' })
+    this.#report(node, `${what}, and no such check can run here. ${advice}`, { isError, flag: 'ignore-auth' })
   }
 
   /** @param {Node} node */
@@ -128,50 +135,58 @@ class Reader {
     const [call, second] = calls
     if (!call) throw new Error(`${placeOf(values.read(path).program)}: found no call of Server from boardgame.io/server`)
     if (second) this.#report(second, 'this is a second server. Give each a file of its own', { isError: true })
-    this.#readServer(call)
+    const { games, parts } = this.#readServer(call)
     for (const node of [...files].flatMap(it => it.nodes)) if (!this.#named.some(it => contains(it, node))) this.#readUse(node)
     // Whatever the conditions around it are here, they may hold in production.
     for (const { nodes } of values.files.values()) {
       const check = nodes.find(it => LOGIN.test(it.type === 'StringLiteral' ? it.value : it.name))
       if (check) this.#reportLogin(check, `${quote(check)} belongs to a login check`)
     }
-    for (const node of [...files].flatMap(it => it.nodes)) this.#readEffect(node, call.file)
+    this.#readEffects(call, games, parts)
     return this.result
   }
 
-  /** Notes a statement that imports a file or calls into one only for its effect. @param {Node} node @param {File} server */
-  #readEffect(node, server) {
-    let root = node.type === 'ExpressionStatement' && isCall(bare(node.expression)) ? bare(node.expression) : undefined
-    while (root && root.callee?.name !== 'require' && (root.callee ?? root.object)) root = bare(root.callee ?? root.object)
-    const id = root && bindingOf(root)
-    const declarer = id && declarerOf(id)
-    const own = node.type === 'ImportDeclaration' && node.specifiers.length === 0 ? node : root
-    const name = own && importOf(declarer ? (declarer.init ?? declarer.parent) : own)
-    const first = name && this.values.readImport(name, node.file)
-    if (!first || this.#named.some(it => contains(node, it) || contains(it, node))) return
-    const files = new Set([first])
-    for (const file of files) {
-      if (files.size <= FILES_MAX)
-        for (const found of importsOf(file).flatMap(it => this.values.readImport(it, file) ?? [])) files.add(found)
+  /** Notes what may change a game. @param {Node} call @param {Node[]} games @param {Node[]} parts */
+  #readEffects(call, games, parts) {
+    const { values } = this
+    for (const file of values.files.values()) {
+      for (const name of importsOf(file)) values.readImport(name, file)
+      if (values.files.size <= FILES_READ_MAX) continue
+      return this.#report(call, 'the server has too many files to tell its games: pass --game FILE#EXPORT', { isError: true, flag: 'game' })
     }
-    if (files.has(server)) return
-    const text = `${placeOf(node)}: ${quote(node)} does not run. If it prepares a game, move it into the game's own file`
-    this.result.effects.push({ text, files: [...files].map(it => it.path), imported: declarer ? undefined : first.path })
+    const packages = parts.flatMap(it => [it.parent, ...within(it)].flatMap(part => importOf(part) ?? []))
+    for (const { node, imported } of touchesOf(values, call, games, parts)) {
+      let statement = node
+      while (!Array.isArray(statement.parent.body)) statement = statement.parent
+      const advice = "Move any change into the game's own file, or pass --game FILE#EXPORT to deploy the game as it is there"
+      const text = `${placeOf(node)}: ${quote(statement)} does not run here, and may change a game. ${advice}`
+      const isPackage = imported !== undefined && packages.includes(imported)
+      this.result.effects.push({
+        text,
+        file: node.file === call.file ? undefined : node.file.path,
+        imported: isPackage ? undefined : imported,
+      })
+    }
   }
 
-  /** @param {Node} call */
+  /** Returns the expressions of the games, and the code that is built with them. @param {Node} call */
   #readServer(call) {
     const options = this.#options(call.arguments[0])
     const list = options.get('games')
     const { elements = [list] } = list ? followed(list) : {}
+    const [games, parts] = /** @type {Node[][]} */ ([[], []])
     for (const element of elements.map((/** @type {Node} */ it) => (it?.type === 'SpreadElement' ? it.argument : it))) {
-      const text = element && moduleOf(element, call)
-      if (text) this.result.games.push({ path: element.file.path, text, place: placeOf(element), env: this.values.env })
-      else
+      const module = element && moduleOf(element, call)
+      if (!module) {
         this.#report(element ?? call, 'cannot tell the games without running the file: pass --game FILE#EXPORT', {
           isError: true,
           flag: 'game',
         })
+        continue
+      }
+      this.result.games.push({ path: element.file.path, text: module.text, place: placeOf(element), env: this.values.env })
+      games.push(element)
+      parts.push(...module.parts)
     }
     const isOrigin = (/** @type {unknown} */ it) => !it || it === true || typeof it === 'string' || it instanceof RegExp
     const origins = options.get('apiOrigins') ?? options.get('origins')
@@ -182,6 +197,7 @@ class Reader {
     if (transport && (transport.name !== 'boardgame.io/server.SocketIO()' || this.#options(transport.call.arguments[0]).has('auth')))
       this.#reportLogin(options.get('transport'), 'this transport may check logins')
     this.#readIds(options.get('uuid'))
+    return { games, parts }
   }
 
   /** @param {Node | undefined} node */
@@ -203,7 +219,7 @@ class Reader {
     const isHandedOn = () => before !== 'console.log' && node.arguments?.some((/** @type {Node} */ it) => isPart(this.#nameOf(it)))
     const isPart = (/** @type {string} */ name) => name.startsWith(SERVER) && /^(\.\w+)*$/.test(name.slice(SERVER.length))
     if (member === '.run().then' && node.arguments[0]?.params?.length > 0)
-      return this.#report(node, 'whatever this callback adds to the HTTP server is missing')
+      return this.#reportLogin(node, 'this callback gets the HTTP server, so it may check logins', 'deploy')
     if (member === undefined && LISTENS.test(before))
       return this.#report(node, `${quote(node)} starts another server, which does not run here. Run its routes in a process of their own`)
     if (member === undefined ? !isHandedOn() : /^\.kill$|^\.run\(\)\.(then|catch|finally)/.test(member)) return
@@ -212,7 +228,25 @@ class Reader {
     this.#named.push(node)
     if (member?.startsWith('.auth')) this.#reportLogin(node, `${quote(node)} belongs to a login check`)
     else if (member?.match(DATABASE)) this.#report(node, `${quote(node)} does not run. Idle matches expire, as --keep sets`)
-    else this.#report(node, `${quote(node)} does not run. Any route or login check in it is missing`)
+    else if (this.#isOpen(node, member ?? '')) this.#report(node, `${quote(node)} does not run`)
+    else this.#reportLogin(node, `${quote(node)} may keep strangers out of the lobby`, 'deploy')
+  }
+
+  /** Whether a use of the server is known to let every request of the lobby pass. @param {Node} node @param {string} member @returns {boolean} */
+  #isOpen(node, member) {
+    const [first] = node.arguments ?? []
+    const earlier = node.callee?.object
+    const [, chained] = earlier && isCall(earlier) ? this.#nameOf(earlier.callee).split(SERVER) : []
+    if (chained && !this.#isOpen(earlier, chained)) return false
+    if (!first || APP_SETTING.test(member)) return APP_SETTING.test(member)
+    if (ROUTE.test(member)) {
+      const path = this.values.attempt(first)
+      return typeof path === 'string' && OTHER_PATH.test(path) && (path !== '/' || !member.endsWith('.use'))
+    }
+    if (!member.endsWith('.use')) return false
+    // `run` adds the lobby's routes before it calls back.
+    const isLate = this.#runs.some(run => run !== node && contains(run, node))
+    return isLate || OPEN_MIDDLEWARE.test(this.#nameOf(first)) || this.#nameOf(first) === STATIC
   }
 
   /** @param {Node} call */
@@ -221,6 +255,9 @@ class Reader {
     const isObject = first && this.values.attempt(first) instanceof Fields
     const config = this.#options(isObject ? first : undefined)
     const lobby = this.#options(config.get('lobbyConfig'))
+    this.#runs.push(call)
+    const isPrivate = lobby.has('apiPort') && this.values.env.NODE_ENV === 'production'
+    if (isPrivate) this.#reportLogin(lobby.get('apiPort'), '`apiPort` may keep strangers out of the lobby', 'deploy')
     if (this.values.isReached(call) === false) return
     this.result.port = this.#port(isObject ? config.get('port') : first, 'port')
     this.result.apiPort = this.#port(lobby.get('apiPort'), 'api-port')

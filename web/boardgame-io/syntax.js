@@ -5,7 +5,7 @@ import { dirname, relative, resolve } from 'node:path'
 
 import { readText } from './project.js'
 
-/** @typedef {any} Node One of Babel's, with its `parent` and its `file`. */
+/** @typedef {any} Node One of Babel's, with its `parent` and its `file`. A declared name has its `scope`. */
 /** @typedef {{ path: string, text: string, program: Node, nodes: Node[] }} File `nodes` are in the order of the text. */
 
 const UNREAD = /^(parent|file|loc|extra|typeAnnotation|typeParameters|typeArguments|returnType|superTypeArguments|implements)$/
@@ -74,6 +74,7 @@ function declare(id) {
     !it.parent || isFunction(it) || (declarer.parent.kind !== 'var' && /^(Block|For\w*|Switch)Statement$|^CatchClause$/.test(it.type))
   let scope = declarer.id === id && !declarer.type.endsWith('Expression') ? declarer.parent : declarer
   while (!isScope(scope)) scope = scope.parent
+  id.scope = scope
   ;(scope.names ??= new Map()).set(id.name, id)
 }
 
@@ -118,7 +119,7 @@ function isFile(path) {
  * Returns a module that exports an expression, with only the statements that it depends on. Each keeps its line.
  * @param {Node} expression
  * @param {Node} forbidden What it must not depend on.
- * @returns {string | undefined} Nothing if it depends on a parameter, on a condition, or on `forbidden`.
+ * @returns {{ text: string, parts: Node[] } | undefined} Nothing if it depends on a parameter, on a condition, or on `forbidden`.
  */
 export function moduleOf(expression, forbidden) {
   const parts = new Map([[expression, '']])
@@ -142,7 +143,7 @@ export function moduleOf(expression, forbidden) {
   for (const [node, code] of [...outermost.sort(([a], [b]) => a.start - b.start), [expression, `export default (${textOf(expression)})`]]) {
     text += `${'\n'.repeat(Math.max(node.loc.start.line - text.split('\n').length, 0))}${code};`
   }
-  return text
+  return { text, parts: [...parts.keys()] }
 }
 
 /** @param {Node} declarer */

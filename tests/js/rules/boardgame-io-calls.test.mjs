@@ -162,6 +162,23 @@ test('a scout who has seen nothing cannot go back', async () => {
   }
 })
 
+test('a battle hides a sealed bid in its log, and has its own functions and variables', async () => {
+  const dir = await built(project(`let bids = 0
+  const double = coins => 2 * coins
+  export default {
+    setup: () => ({ secret: { bid: null }, rule: double }),
+    playerView: ({ G }) => ({ bids: G.bids }),
+    moves: { bid({ G }, coins) { G.secret.bid = coins; G.bids = G.rule(++bids) } },
+  }`))
+  const { battle, call, send } = await localBattle(dir)
+  for (let round = 0; round < 2; round++) {
+    await call('start', { players: [{}, {}], rule_set: { id: 'any', settings: {} } })
+    await send(0, 'moves.bid', 731)
+    assert.deepEqual([0, 1, 'spectator'].map(it => battle.views[it].log[0].action.payload.args), [[731], null, null])
+    assert.equal(battle.views[1].G.bids, 2)
+  }
+})
+
 test('a player can call only what the game enables, enumerates or has on its board', async () => {
   const game = `export default {
   events: { endStage: true, pass: false },

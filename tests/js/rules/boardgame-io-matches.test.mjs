@@ -119,6 +119,12 @@ test('a spectator gets no state that shows more than a player sees, and cannot s
   assert.deepEqual(await spectated({ 'game.js': cards(50, 'hands: G.hands[playerID].length') }), [6, 6, null])
 })
 
+test('a spectator does not lose the state just when a secret differs from its mask', async () => {
+  const match = await started({ 'game.js': `export default { setup: () => ({ traps: [null, null] }), moves: { wait() {} },
+    playerView: ({ G, playerID }) => ({ traps: G.traps.map((it, at) => (playerID === String(1 - at) ? null : it)) }) }` })
+  assert.equal((await match.views())[2], null)
+})
+
 test('the state and the answer do not grow with the moves, also with undo', async () => {
   const match = await started({ 'game.js': cards(50).replace('name:', 'disableUndo: false, name:') })
   const sizes = []
@@ -185,24 +191,103 @@ test("a module's instances keep their identity in G, and a match that changes on
     match.state = untouched
     const drawn = match.send(0, 'MAKE_MOVE', 'draw', [then])
     if (then === 'fail') await assert.rejects(drawn)
-    else assert.deepEqual(await drawn.then(() => look(match, match.state)), [[5, 3, true, true, false], [2, 1, 1, true, 3], []], then)
+    else assert.deepEqual(await drawn.then(() => look(match, match.state)), [[5, 3, true, true, true], [2, 1, 1, true, 2], []], then)
     assert.deepEqual(await look(match, untouched), first, then)
   }
 })
 
-test('G loses functions with a warning, but a move fails if it would lose a getter', async () => {
-  const game = `export default { setup: () => ({ rank: 7, score() {} }), moves: {
-    raise({ G }) { G.rank++ },
-    hold({ G }, kind) { G.card = [() => new (class extends Secret {})(), () => new Secret(), () => new Box({ get size() { return 1 } }), () => new Pile(), () => new Box()][kind]() },
+/** Builds a game, and returns a function that plays each move of a new match in the other of two processes. */
+async function alternating(game) {
+  const [pack] = (await buildSite(site({ 'server.js': SERVER, 'game.js': game }))).packs
+  const processes = [await localMatch(pack), await localMatch(pack)]
+  return async (moves, setupData) => {
+    let { state } = await processes[0].start(setupData)
+    let answer
+    for (const [at, [name, ...args]] of moves.entries()) {
+      const process = Object.assign(processes[(at + 1) % 2], { state })
+      answer = await process.send(0, 'MAKE_MOVE', name, args)
+      state = process.state
+    }
+    return answer.views[0]
+  }
+}
+
+test('a stored state keeps functions of the module, shared objects and whatever else JSON lacks', async () => {
+  const play = await alternating(`const CARDS = [{ name: 'twins', effect(G) { G.points *= 2 } }, { name: 'giant' }]
+    const RED = Symbol('red')
+    export default {
+      setup() {
+        const players = [{}, {}]
+        const names = Object.assign(Object.create(null), { ann: 1 })
+        return { points: 3, hand: [{ ...CARDS[0] }], last: CARDS[1], players, leader: players[1], suit: RED, cells: Array(2), names, list: Object.assign([1], { owner: 'ann' }) }
+      },
+      moves: { play({ G }) { G.hand.pop().effect(G) } },
+      endIf: ({ G }) => G.hand.length === 0 && [G.points, CARDS.indexOf(G.last), G.players.indexOf(G.leader), G.suit === RED, 0 in G.cells, 'toString' in G.names, G.list.owner],
+    }`)
+  assert.deepEqual((await play([['play']])).ctx.gameover, [6, 1, 1, true, false, false, 'ann'])
+})
+
+test('a move fails if its state cannot be stored', async () => {
+  const play = await alternating(`export default { moves: {
+    hold({ G }, kind) { G.card = [() => new (class extends Secret {})(), () => new Secret(), () => new Box({ get size() { return 1 } }).card, () => () => kind, () => new Box(), () => /a/][kind]() },
   } }
   class Secret { #rank = 1; get value() { return this.#rank } }
-  class Box { constructor(card = this) { this.card = card } }
-  class Pile extends Array { owner = 'ann' }`
-  const { packs, warnings } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
-  assert.match(String(warnings), /^server.js:3: .*"score" is a function$/)
-  const match = await localMatch(packs[0])
-  assert.deepEqual((await match.send(0, 'MAKE_MOVE', 'raise')).views[0].G, { rank: 8 })
-  for (let kind = 0; kind < 5; kind++) await assert.rejects(match.send(0, 'MAKE_MOVE', 'hold', [kind]), /plain data, but "card"/)
+  class Box { constructor(card = this) { this.card = card === this ? card : Object.setPrototypeOf(card, Box.prototype) } }`)
+  for (let kind = 0; kind < 6; kind++) await assert.rejects(play([['hold', kind]]), /cannot be stored, because "card"/, String(kind))
+})
+
+test('each match has its own variables and constants', async () => {
+  const play = await alternating(`let [nextId, scratch] = [0]
+    const DECK = ['ace', 'two', 'six']
+    const seen = new Map()
+    const tick = (() => { let ticks = 0; return () => ++ticks })()
+    class Token { static count = 0 }
+    export default {
+      setup: () => ({ top: DECK.pop(), facts: [] }),
+      moves: {
+        draw({ G, events }, word) {
+          scratch = events
+          seen.set(word, { times: (seen.get(word)?.times ?? 0) + 1 })
+          G.facts = [nextId++, DECK.pop(), seen.get(word).times, tick(), ++Token.count]
+        },
+        recall: () => scratch.endTurn(),
+      },
+    }`)
+  for (let match = 0; match < 2; match++) assert.deepEqual((await play([['draw', 'a'], ['draw', 'a']])).G, { top: 'six', facts: [1, 'ace', 2, 2, 2] })
+  await assert.rejects(play([['draw', 'a'], ['recall']]), /cannot be kept, in scratch/)
+})
+
+test('a table that a game computes on first use is not stored, unless it depends on the match', async () => {
+  const match = await started({ 'game.js': `let squares, first = null
+    const build = size => Array.from({ length: size }, (_, at) => at * at)
+    function table() { if (!squares) squares = build(5000); return squares }
+    function firstOf(at) { if (!first) first = build(at); return first }
+    export default { moves: { look({ G }, at) { G.facts = [table()[at], firstOf(at).length] } } }` })
+  await match.send(0, 'MAKE_MOVE', 'look', [2])
+  assert.deepEqual((await match.send(0, 'MAKE_MOVE', 'look', [3])).views[0].G.facts, [9, 2])
+  assert.ok(match.state.position.length < 1000)
+})
+
+test("any text is a key of players' data, and none reaches another match", async () => {
+  const play = await alternating(`class Pawn { static reach() { return 1 } static size = 2; step() { return 3 } }
+    const CARD = { effect: () => 4, tags: [] }
+    const game = {
+      setup: (_, data) => ({ pawn: new Pawn(), card: new Pawn(), notes: { ...data }, board: [[]] }),
+      moves: {
+        note({ G }, word) { G.notes[word] = [undefined, word] },
+        write({ G }, ...path) { G.card.card = CARD; const key = path.pop(); path.reduce((it, name) => it[name], G)[key] = 'x' },
+        look({ G }) { G.facts = [Pawn.reach(), Pawn.size, new Pawn().step(), CARD.effect.call(), CARD.tags.length, Array.isArray([]), {}.x] },
+      },
+    }
+    export default game`)
+  const words = ['__proto__', 'constructor', 'toString', 'toJSON', 'length', 'edits', 'hasOwnProperty']
+  const { notes } = (await play(words.map(word => ['note', word]), JSON.parse('{"__proto__":1}'))).G
+  assert.deepEqual(Object.entries(notes), words.map(word => [word, [null, word]]))
+  const paths = ['pawn.constructor.reach', 'pawn.constructor.size', 'pawn.__proto__.step', 'pawn.constructor.prototype.step', 'card.card.effect.call', 'card.card.tags.0', 'board.constructor.isArray', 'notes.__proto__.x']
+  for (const path of paths) {
+    await play([['look'], ['write', ...path.split('.')]]).catch(() => {})
+    assert.deepEqual((await play([['look'], ['look']])).G.facts, [1, 2, 3, 4, 0, true, null], path)
+  }
 })
 
 test('an undo may take back the use of a public instance, but not of what a getter, a Map or toJSON hides', async () => {
@@ -262,16 +347,48 @@ test('a game that needs Intl is not built for QuickJS', async () => {
   assert.deepEqual((await buildSite(dir, { engine: 'node-26' })).games, ['1'])
 })
 
-test("a stranger's setupData cannot change the objects of other matches", async () => {
+test('the log hides the arguments of a move that has acted out of sight, and keeps the others', async () => {
   const game = `export default {
-    setup(_, data) {
-      const decks = { red: {} }
-      if (data) decks[data.deck].isChosen = true
-      return { decks }
-    },
-    moves: { wait() {} },
-  }`
-  const { packs } = await buildSite(site({ 'server.js': SERVER, 'game.js': game }))
-  const refusal = async deck => (await localMatch(packs[0], 2, { deck })).started.refused
-  assert.deepEqual([await refusal('red'), await refusal('__proto__')], [undefined, 'That setupData is not allowed.'])
+    setup: () => ({ players: { 0: { bid: 0, hand: ['ace', 'two', 'six'], pile: [] } }, secret: { deck: ['ten'], ayes: 0 }, table: [], pawn: 0 }),
+    playerView: ({ G: { secret, players, ...G }, playerID }) => ({ ...G, players: playerID === '0' ? players : {} }),
+    moves: {
+      bid({ G }, coins) { G.players[0].bid = coins },
+      scaled({ G }, { coins }) { G.players[0].bid = 10 * coins; G.pawn = 1 },
+      vote({ G }, isFor) { if (isFor) G.secret.ayes++ },
+      discard({ G }, at) { G.players[0].pile.push(...G.players[0].hand.splice(at, 1)) },
+      open: { redact: false, move({ G }, coins) { G.players[0].bid = coins } },
+      play({ G }, at) { G.table.push(...G.players[0].hand.splice(at, 1, G.secret.deck.pop())) },
+      walk({ G }, to) { G.pawn = to; G.players[0].hand.push(G.secret.deck.pop()) },
+      say() {},
+    } }`
+  const match = await started({ 'game.js': game })
+  const first = match.state
+  async function isHidden(...moves) {
+    let answer
+    match.state = first
+    for (const [name, arg] of moves) answer = await match.send(0, 'MAKE_MOVE', name, [arg])
+    assert.deepEqual(answer.log[0].action.payload.args, [moves.at(-1)[1]])
+    return answer.redacted?.[0].action.payload.args === null
+  }
+  for (const move of [['bid', 7], ['bid', 0], ['scaled', { coins: 1 }], ['vote', true], ['vote', false], ['discard', 1]]) assert.ok(await isHidden(move), String(move))
+  assert.ok(await isHidden(['bid', 7], ['bid', 7]))
+  for (const move of [['open', 7], ['play', 0], ['play', 1], ['walk', 4], ['say', 'ace'], ['say', 0]]) assert.ok(!(await isHidden(move)), String(move))
+})
+
+test('a step that has got a hint from a secret cannot be undone, but one beside a count can', async () => {
+  const near = 'Math.abs(G.at - treasure) <= 1'
+  for (const [own, added, outcome] of [
+    ['', `isNear: ${near}`, /hidden/],
+    ['isNear: false', `isNear: ${near}`, /hidden/],
+    ['', `...(${near} && { isNear: true })`, /hidden/],
+    ['', 'isMined: deck.includes(2 * G.at)', /hidden/],
+    ['', 'deckSize: deck.length', /undone/],
+  ]) {
+    const match = await started({ 'game.js': `export default { disableUndo: false,
+      setup: () => ({ treasure: 8, deck: [7, 9], at: 0, ${own} }),
+      playerView: ({ G: { treasure, deck, ...G } }) => ({ ...G, ${added} }),
+      moves: { step({ G }, to) { G.at = to } } }` })
+    await match.send(0, 'MAKE_MOVE', 'step', [2])
+    assert.match((await match.send(0, 'UNDO')).refused ?? 'undone', outcome, added)
+  }
 })

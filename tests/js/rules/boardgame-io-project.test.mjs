@@ -73,7 +73,7 @@ test('an old project for three is built where it is, and played with its own pag
   const [dir, file] = [join(root, 'serverv2'), name => join(root, 'src', name)]
   await assert.rejects(serverv2('rules', 'new', dir, '--game', file('Game.js')), ({ stderr }) => /Game.js#NAME.*LAPS, Relay/.test(stderr))
   await serverv2('rules', 'new', dir, '--game', file('Game.js#Relay'), '--board', file('Board.js'))
-  link(dir, { 'serverv2-boardgame-io': pathOf('web/boardgame-io'), ...packages('sass', 'postcss', 'postcss-load-config') }, ['esbuild'])
+  link(dir, { 'serverv2-boardgame-io': pathOf('web/boardgame-io'), ...packages('sass', 'postcss', 'postcss-load-config') }, ['@babel', 'esbuild'])
   const look = join(dir, 'src/look.js')
   writeFileSync(look, readFileSync(look, 'utf8').replace('toLook(Board', 'toLook(props => <Board {...props} />'))
   const { stderr } = await run(process.execPath, [join(dir, 'build.mjs')])
@@ -119,7 +119,7 @@ test("a Vite project's aliases, variables and globs are built", async () => {
   )
   const dir = join(root, 'pack')
   await serverv2('rules', 'new', dir, '--game', join(root, 'src/game.js'))
-  await run(process.execPath, [join(link(dir, { 'serverv2-boardgame-io': pathOf('web/boardgame-io') }, []), 'build.mjs')])
+  await run(process.execPath, [join(link(dir, { 'serverv2-boardgame-io': pathOf('web/boardgame-io'), '@babel/parser': pathOf('tests/js/node_modules/@babel/parser') }, []), 'build.mjs')])
   assert.deepEqual((await localBattle(dir)).battle.views[0].G, { cards: { './cards/ace.json': 1 }, size: 7, map: 'isle' })
 })
 
@@ -161,7 +161,7 @@ test("styled-jsx and macros are compiled, with the project's configuration of Ba
     const root = link(writeFiles(files), packages(...names))
     const dir = join(root, 'pack')
     await serverv2('rules', 'new', dir, '--game', join(root, 'src/game.ts'), '--board', join(root, 'src/board.jsx'))
-    await run(process.execPath, [join(link(dir, { 'serverv2-boardgame-io': pathOf('web/boardgame-io') }, []), 'build.mjs')])
+    await run(process.execPath, [join(link(dir, { 'serverv2-boardgame-io': pathOf('web/boardgame-io'), '@babel/parser': pathOf('tests/js/node_modules/@babel/parser') }, []), 'build.mjs')])
     return { dir, look: readFileSync(join(dir, 'look.js'), 'utf8') }
   }
   const plain = await make(files, ['@babel', 'styled-jsx', 'babel-plugin-macros'])

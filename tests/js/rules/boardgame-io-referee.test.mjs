@@ -49,12 +49,12 @@ test("a result in G ends the battle, and the host's options reach setup", async 
   assert.deepEqual(battle.end.winners, [0])
 })
 
-test("a constant that setup returns is not frozen for the next battle", async () => {
+test("a constant that setup returns is neither frozen nor changed for the next battle", async () => {
   const { battle, call, send } = await start(`const deck = [{ rank: 1 }]
     export default { setup: () => ((deck[0].rank += 1), { deck, moves: 0 }), moves: { go: ({ G }) => void (G.moves += 1) }, turn: { onBegin: ({ G }) => void (G.moves += 1) } }`)
   await send(0, 'moves.go')
   await call('start', { players: [{}, {}] })
-  assert.equal(battle.views[0].G.deck[0].rank, 3)
+  assert.equal(battle.views[0].G.deck[0].rank, 2)
 })
 
 test('a date stays a date in the state, and reaches the players as text', async () => {

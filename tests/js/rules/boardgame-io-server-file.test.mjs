@@ -47,7 +47,7 @@ test('a TypeScript file gives its games, ports, origins, ids and site, and neith
   assert.deepEqual(built.sections.slice(0, 2), [{ name: 'count', ...common, site: true }, { name: 'count-3', maxPlayers: 3, ...common }])
   assert.deepEqual(readdirSync(join(built.packs[0], 'site')), ['index.html'])
   assert.deepEqual(readdirSync(dir), before)
-  assert.deepEqual((await buildSite(dir, { production: true }, 'server/main.ts')).sections[0].origins, hosts)
+  assert.deepEqual((await buildSite(dir, { production: true, 'ignore-auth': true }, 'server/main.ts')).sections[0].origins, hosts)
 })
 
 test('CommonJS is followed from a loader to the server, with a list that grows', async () => {
@@ -80,26 +80,59 @@ test('whatever does not run is named with its line', async () => {
     server.app.context.db.listMatches()
     require('express')().use(routes).listen(9000)
     server.run(portOf())`)
-  const expected = [/^server.js:3: `db` is ignored/, /:4: .*--match-ids/, /:5: `server.router.get\('\/health'/, /:6: `server.app.use\(guard\)` .* login check/, /:7: `addRoutes/, /:8: .*--keep/, /:9: .* login check/, /:11: .*--keep/, /:12: .*another server/, /:13: .*--port$/, /:10: .*missing/]
+  const expected = [/^server.js:3: `db` is ignored/, /:4: .*--match-ids/, /:5: `server.router.get\('\/health'/, /:6: `server.app.use\(guard\)` .*--ignore-auth/, /:7: `addRoutes/, /:8: .*--keep/, /:9: .*--ignore-auth/, /:11: .*--keep/, /:12: .*another server/, /:13: .*--port$/, /:10: .*missing/]
   assert.equal(warnings.length, expected.length, warnings.join('\n'))
   for (const [at, pattern] of expected.entries()) assert.match(warnings[at], pattern)
 })
 
-test('a game gets the variables that the file passes to it, and what else may prepare it is named', async () => {
+test('a game gets the variables that the file passes to it', async () => {
+  const { sections } = await read(`import 'dotenv/config'
+    Server({ games: [{ ...game, maxPlayers: Number(process.env.SITE_SEATS || 5) }] }).run(1)`, { '.env': 'SITE_SEATS=3' })
+  assert.equal(sections[0].maxPlayers, 3)
+})
+
+test('code that may change a game stops the build', async () => {
   const files = {
-    '.env': 'SITE_SEATS=3',
-    'cards.js': 'export const cards = []; export const load = () => cards.push(1)',
-    'expansion.js': "import { cards } from './cards.js'; cards.push(2)",
+    'cards.js': 'export const cards = [], PORT = 7; export const load = () => cards.push(1)',
     'monitor.js': 'export function start() {}',
-    'game.js': "import { cards } from './cards.js'; export default { setup: () => ({ cards }), moves: { wait() {} } }",
+    'game.js': "import { cards } from './cards.js'; export default { name: 'count', setup: () => ({ cards }), moves: { wait() {} } }",
+    'harden.js': "import game from './game.js'\nexport const harden = () => { game.playerView = hide }",
+    'patch.js': "\nrequire('./game.js').default.playerView = hide",
   }
-  const { sections, warnings } = await read(`import 'dotenv/config'; import './cards.js'; import './monitor.js'
-    import './expansion.js'
-    import { load } from './cards.js'; import { start } from './monitor.js'
-    await load(); start()
-    Server({ games: [{ ...game, maxPlayers: Number(process.env.SITE_SEATS || 5) }] }).run(1)
-      .then(({ appServer }) => chat(appServer))`, files)
-  assert.deepEqual([sections[0].maxPlayers, warnings.map(it => it.split(' ')[0]).sort()], [3, ['server.js:3:', 'server.js:5:', 'server.js:6:']])
+  for (const [text, place = 'server.js:2', games = '[game]'] of [
+    ['for (const it of [game]) it.playerView = hide'],
+    ['function harden(it) { it.playerView = hide }; harden(game)'],
+    ['const same = game; same.playerView = hide'],
+    ["Object.defineProperty(game, 'playerView', hide)"],
+    ['const games = [game]; games.forEach(harden)', 'server.js:2', 'games'],
+    ["import { load } from './cards.js'; await load()"],
+    ["import { harden } from './harden.js'; const isDone = harden()", 'harden.js:2'],
+    ["require('./patch.js')", 'patch.js:2'],
+  ]) await assert.rejects(read(`${text}\nServer({ games: ${games} })`, files), ({ message }) => message.startsWith(`${place}: `) && message.includes('may change a game'), text)
+  const { games, warnings } = await read(`import { PORT } from './cards.js'; import './cards.js'; import { start } from './monitor.js'
+    const games = [game], options = { games }
+    options.origins = true
+    start(game.name, PORT); console.log(games)
+    Server(options).run(PORT)`, files)
+  assert.deepEqual([games, warnings], [['count'], []])
+})
+
+test('a deployment stops at whatever may guard the lobby', async () => {
+  const build = (text, options) => read(`const server = Server({ games: [game] })\n${text}`, {}, { production: true, ...options })
+  for (const text of [
+    "server.router.use('/games/:name', guard)",
+    "server.router.post('/games/:name/create', guard)",
+    "server.router.all('/(.*)', guard)",
+    "server.router.use(guard).get('/health', ok)",
+    'server.app.use(guard)',
+    'server.app.middleware.unshift(guard)',
+    'protect(server)',
+    'server.run({ port: 1, lobbyConfig: { apiPort: process.env.NO_SUCH_NAME } })',
+    'server.run(1).then(({ appServer }) => protect(appServer))',
+  ]) await assert.rejects(build(text), /^Error: server.js:3: .*--ignore-auth/, text)
+  assert.deepEqual((await build('server.app.use(guard)', { 'ignore-auth': true })).games, ['count'])
+  const { warnings } = await build("server.router.get('/health', ok); server.app.use(require('koa-compress')()); server.run(1, () => server.app.use(notFound))")
+  assert.equal(warnings.length, 3)
 })
 
 test('a site is found behind koa-mount and in a chain', async () => {

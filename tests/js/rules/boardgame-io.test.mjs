@@ -139,9 +139,8 @@ test('a player can neither name the winner nor leave the battle without a player
     ['events.endGame', { winner: '0' }],
     ['events.setPhase', 'racing'],
     ['events.setActivePlayers', ['7']],
-    ['moves.name', 'Ann', '__proto__'],
   ]) assert.ok(await send(player, action, ...args), action)
-  assert.equal(await send(player, 'moves.name', 'Ann', 'Lee'), undefined)
+  assert.equal(await send(player, 'moves.name', 'Ann', '__proto__'), undefined)
 })
 
 test('a timeout plays an enumerated move, and without any the awaited player loses', async () => {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 import { Battle, Runtime } from '../../../../rules/node.mjs'
@@ -18,13 +18,16 @@ export const pathOf = path => fileURLToPath(new URL(`../../../../${path}`, impor
 export const sourceOf = name => readFileSync(new URL(name, import.meta.url), 'utf8')
 
 const ADAPTER = { 'serverv2-boardgame-io': pathOf('web/boardgame-io') }
-const USUAL = ['@types', 'boardgame.io', 'dotenv', 'esbuild', 'lodash', 'react', 'react-dom', 'socket.io-client']
+const USUAL = ['@babel', '@types', 'boardgame.io', 'dotenv', 'esbuild', 'lodash', 'react', 'react-dom', 'socket.io-client']
 
 /** @param {string} dir @param {Record<string, string>} [own] The directories of further or other packages, by name. @param {string[]} [usual] */
 export function link(dir, own = ADAPTER, usual = USUAL) {
   mkdirSync(join(dir, 'node_modules'), { recursive: true })
   const others = Object.fromEntries(usual.map(name => [name, pathOf(`tests/js/node_modules/${name}`)]))
-  for (const [name, target] of Object.entries({ ...others, ...own })) symlinkSync(target, join(dir, 'node_modules', name))
+  for (const [name, target] of Object.entries({ ...others, ...own })) {
+    mkdirSync(dirname(join(dir, 'node_modules', name)), { recursive: true })
+    symlinkSync(target, join(dir, 'node_modules', name))
+  }
   return dir
 }
 

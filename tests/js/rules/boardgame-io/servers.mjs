@@ -31,13 +31,14 @@ export async function localMatch(pack, numPlayers = 2, setupData = undefined) {
   const viewers = [...Array(numPlayers).keys(), null]
   const match = { warnings: runtime.about.warnings, printed: [] }
   async function serve(call) {
-    const { served, log } = await runtime.call({ op: 'serve', seed: '07'.repeat(32), now: 0, call: { state: match.state, viewers, ...call } })
+    const { served, log } = await runtime.call({ op: 'serve', seed: '07'.repeat(32), now: 0, lazy: true, call: { state: match.state, viewers, ...call } })
     match.printed.push(...log)
     match.state = served.state ?? match.state
     return served
   }
   return Object.assign(match, {
     started: await serve({ op: 'start', numPlayers, setupData }),
+    start: data => serve({ op: 'start', numPlayers, setupData: data }),
     views: () => serve({ op: 'view' }).then(({ views }) => viewers.map((_, at) => (views.length === 1 ? views[0] : views[at]))),
     send: (seat, type, name, args = [], stateID = match.state._stateID) => serve({ op: 'move', seat, action: { type, name, args: JSON.stringify(args), stateID } }),
   })

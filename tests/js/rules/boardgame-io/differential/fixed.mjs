@@ -43,7 +43,7 @@ export async function fixedPack(source, seats, seed) {
     'wrapper.js': wrapper(seed),
     'seat.js': ['connection', 'predict', 'props'].map(name => `export * from ${JSON.stringify(pathOf(`web/boardgame-io/${name}.js`))}`).join('\n'),
   })
-  link(dir, { 'boardgame.io': library }, ['esbuild'])
+  link(dir, { 'boardgame.io': library }, ['@babel', 'esbuild'])
   const [, project] = /project: ["'](.*?)["']/.exec(readFileSync(join(source, 'build.mjs'), 'utf8')) ?? []
   assert.ok(await build({ dir, project: project && resolve(source, project), esbuild: { alias: { 'serverv2-boardgame-io': join(dir, 'wrapper.js') } } }))
   const code = PRELUDE + readFileSync(join(dir, 'rules.js'), 'utf8').replace(/\bMath\.random\b/g, 'fixedRandom').replaceAll('new Date()', 'new Date(0)').replace(/(?<![\w.])Date\.now\(\)/g, '(0)')
@@ -60,7 +60,8 @@ export async function fixedPack(source, seats, seed) {
     /** Returns the game and its options, with variables of their own. */
     load() {
       const module = {}
-      compileFunction(code, ['module'])(module)
+      // boardgame.io's server runs in this process, and needs `__proto__`.
+      compileFunction(code.replace('delete Object.prototype.__proto__', ''), ['module'])(module)
       return module.exports.default.adapted
     },
   }
