@@ -1,6 +1,5 @@
-//! I19: no client receives battle information that is hidden from it. Players and spectators of a public battle see a
+//! I19: no client receives battle information that is hidden from it. Players and spectators see a
 //! pet once it has appeared and a skill once it has been used, and never the details that only the owner may see.
-//! Spectators of a private room see everything, but that must not leak to the players.
 //!
 //! In the scripted game Rounds, a secret names the only player who may receive it.
 
@@ -8,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Findings;
 use crate::evidence::Evidence;
-use crate::evidence::model::RoomHistory;
 use crate::record::ServerEvent;
 
 /// Kinds of item that are revealed to all viewers at some point. Everything else stays private to its owner.
@@ -41,10 +39,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
         }
     }
     for event in &evidence.events {
-        let ServerEvent::Seen { room, sequence, plays, seen, .. } = &event.event else { continue };
-        if !plays && !is_public(evidence, room) {
-            continue;
-        }
+        let ServerEvent::Seen { room, sequence, seen, .. } = &event.event else { continue };
         // If no client received some earlier message, it is unknown whether that message revealed the item.
         let room_messages = received.get(room.as_str());
         let is_complete =
@@ -61,12 +56,6 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
         }
     }
     findings
-}
-
-/// Whether a battle is known not to belong to a private room.
-fn is_public(evidence: &Evidence, room: &str) -> bool {
-    let known = evidence.replay.rooms.get(room);
-    known.is_some_and(RoomHistory::is_from_queue)
 }
 
 #[cfg(test)]
@@ -134,7 +123,7 @@ mod tests {
         );
         assert_eq!(
             count_violations(&PRIVATE, &[appears.clone(), sees("cid", false, 2, &["pet b2"], &[])]),
-            0
+            1
         );
         assert_eq!(
             count_violations(&PRIVATE, &[appears, sees("ann", true, 2, &["pet b2"], &[])]),
@@ -145,11 +134,11 @@ mod tests {
     }
 
     #[test]
-    fn owner_only_details_are_shown_only_to_private_room_spectators() {
+    fn owner_only_details_are_shown_to_nobody_else() {
         let stats = ["stats b1"];
         assert_eq!(count_violations(&PUBLIC, &[sees("ann", true, 9, &stats, &[])]), 1);
         assert_eq!(count_violations(&PUBLIC, &[sees("cid", false, 9, &stats, &[])]), 1);
-        assert_eq!(count_violations(&PRIVATE, &[sees("cid", false, 9, &stats, &[])]), 0);
+        assert_eq!(count_violations(&PRIVATE, &[sees("cid", false, 9, &stats, &[])]), 1);
         assert_eq!(count_violations(&PRIVATE, &[sees("ann", true, 9, &stats, &[])]), 1);
     }
 }

@@ -1,8 +1,8 @@
 //! Decides who may watch which battle, and with which view (docs/protocol §3.11).
 //!
-//! With the built-in engine, members of a private room see everything in its battles, and spectators of a matchmaking
-//! battle see what both players know about each other. With scripted rules, every spectator gets the rules' `spectator`
-//! view. Players can see their own battle only from their seat, and a session with a seat watches no other battle.
+//! Every spectator gets the public view, because a player can watch with a second account: with the built-in engine what
+//! both players know about each other, and with scripted rules their `spectator` view. Players can see their own battle
+//! only from their seat, and a session with a seat watches no other battle.
 //!
 //! The battle that a session watches follows from the replicated state: it is the battle of the private room in which
 //! it is a spectator, or the one that it has asked for.
@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serverv2_base::system::random::wall_ms;
-use serverv2_battle::engine::Viewer;
 use serverv2_battle::engine::view::View;
 use serverv2_battle::host::{BattleHost, Closing, EndedBattle, is_queued_or_in_battle};
 use serverv2_machine::limits::ABSENCE_MIN_MS;
@@ -30,8 +29,7 @@ use self::replicas::{SpectatorReplicas, SpectatorView};
 use crate::sockets::{Notice, Socket, Spectating};
 use crate::{Error, Request, Service, millis};
 
-const PRIVATE_VIEW: SpectatorView =
-    SpectatorView { viewer: Viewer::Unrestricted, delay_ms: 0, is_private: true };
+const PRIVATE_VIEW: SpectatorView = SpectatorView { delay_ms: 0, is_private: true };
 /// Time for which the result of a private room's battle is repeated to a spectator who reconnects, in milliseconds.
 const MISSED_END_MS: u64 = 2 * ABSENCE_MIN_MS;
 
@@ -63,11 +61,8 @@ impl Spectators {
         host: Arc<BattleHost>,
         public_delay: Option<Duration>,
     ) -> Self {
-        let public = public_delay.map(|delay| SpectatorView {
-            viewer: Viewer::Spectator,
-            delay_ms: millis(delay),
-            is_private: false,
-        });
+        let public =
+            public_delay.map(|delay| SpectatorView { delay_ms: millis(delay), is_private: false });
         let replicas = SpectatorReplicas::new(cluster.clone(), host);
         Self { replicas, cluster, public, ended: Mutex::default() }
     }

@@ -36,12 +36,12 @@ const IN_THE_SCENE: Allowed = &[
     ("the secret of the external login", &[]),
 ];
 
-/// The roles are the members of a private room, and `outsider`. Its spectators see both teams.
+/// The roles are the members of a private room, and `outsider`.
 const IN_A_PRIVATE_ROOM: Allowed = &[
     ("the host's session id", &["host"]),
     ("the player's session id", &["player"]),
     ("the spectator's session id", &["spectator"]),
-    ("the host's hidden pet", &["host", "spectator"]),
+    ("the host's hidden pet", &["host"]),
 ];
 
 /// Returns options under which no rate limit hides a response, and no clock reveals a pet.

@@ -38,11 +38,9 @@ const TIME_SLICE: Duration = Duration::from_millis(20);
 /// the messages that arrive while it loads, and does not report when it has finished.
 const PAGE_LOAD_MAX: Duration = Duration::from_secs(120);
 
-/// The view that a battle's spectators get.
+/// How a battle's spectators get the public view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SpectatorView {
-    /// The viewer whose visibility rules apply.
-    pub(crate) viewer: Viewer,
     /// Delay relative to the players, in milliseconds.
     pub(crate) delay_ms: u64,
     /// Whether the battle belongs to a private room, whose spectators may use the original game's web page.
@@ -247,13 +245,10 @@ impl SpectatorReplica {
         host: &BattleHost,
         room: RoomId,
         game: Option<GameId>,
-        mut view: SpectatorView,
+        view: SpectatorView,
         ended: Option<&EndedBattle>,
     ) -> Option<Self> {
         let feed = host.spectate(room, view.delay_ms, ended)?;
-        if feed.replica.setup().pack.is_scripted() {
-            view.viewer = Viewer::Spectator;
-        }
         let (messages, spectators, waiting, on_end) = Default::default();
         debug!(room.id = %room, delay_ms = view.delay_ms, "opened a spectator replica");
         Some(Self {
@@ -277,7 +272,7 @@ impl SpectatorReplica {
     }
 
     fn current_view(&self) -> View {
-        self.feed.replica.battle().view(self.view.viewer)
+        self.feed.replica.battle().view(Viewer::Spectator)
     }
 
     /// Sends all clocks to a client of the extended protocol, as they were the spectators' delay before `now`.
@@ -293,7 +288,7 @@ impl SpectatorReplica {
         if self.spectators.is_empty() && !self.waiting.is_empty() {
             let buffer = self.messages.clone();
             self.feed.replica.observe_as(
-                self.view.viewer,
+                Viewer::Spectator,
                 Box::new(move |message| buffer.lock().extend(to_raw_value(message).ok())),
             );
         }
@@ -309,7 +304,7 @@ impl SpectatorReplica {
             socket.while_watching(room, || {
                 socket.notify(Notice::Entered(room, self.game.as_ref(), self.feed.replica.setup()));
                 self.feed.replica.send_missed_from(
-                    self.view.viewer,
+                    Viewer::Spectator,
                     &*socket,
                     socket.take_cursor(room),
                 );
@@ -318,7 +313,7 @@ impl SpectatorReplica {
             });
             // The battle's last message was sent before this spectator arrived.
             if socket.resume.is_some()
-                && let Some(end) = self.feed.replica.end_message(self.view.viewer)
+                && let Some(end) = self.feed.replica.end_message(Viewer::Spectator)
             {
                 socket.while_watching(room, || socket.battle_event(&end));
             } else if let Some((outcome, _)) = self.feed.replica.end() {

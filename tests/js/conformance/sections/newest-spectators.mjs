@@ -1,11 +1,9 @@
-// 3.12, 5.5: who watches a battle. In a private room nothing is hidden from him; of a public battle he sees of each side
-// only what its opponent may see, so he can help nobody.
+// 3.12, 5.5: who watches a battle. He sees of each side only what its opponent may see, so he can help nobody.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { duel } from '../support/battle.mjs'
-import { differs } from '../support/differences.mjs'
 import { Page } from '../support/page.mjs'
 import { NOBODY } from '../support/players.mjs'
 import { gathered } from '../support/rooms.mjs'
@@ -68,7 +66,7 @@ export function tests() {
     cy.close()
   })
 
-  test('5.5 from the spectators of a private room nothing is hidden (row 38)', async () => {
+  test('5.5 a spectator of a private room learns nothing that a player may not (row 38)', async () => {
     const { ann, bob, watchers, close } = await gathered({ watching: 2 })
     await ann.starts()
     await Promise.all([ann, bob, ...watchers].map(page => page.follows()))
@@ -78,16 +76,8 @@ export function tests() {
       await watcher.connection.push('battleEvent', isFirst)
       const end = await watcher.type('BATTLE_END')
       assert.equal(end.sequenceId, watcher.sequence)
-      if (differs('spectatorView')) {
-        keepsSecrets(watcher, ann, orders[0])
-        keepsSecrets(watcher, bob, orders[1])
-        continue
-      }
-      for (const { text } of watcher.story) assert.ok(!text.includes('"isUnknown":true'))
-      for (const player of [ann, bob]) {
-        const own = ({ state }) => state.players.find(({ id }) => id === player.id)
-        assert.deepEqual(own(watcher), own(player), 'as its player sees it')
-      }
+      keepsSecrets(watcher, ann, orders[0])
+      keepsSecrets(watcher, bob, orders[1])
     }
     close()
   })

@@ -5,7 +5,6 @@ import { pack } from './environment.mjs'
 
 export const DIFFERENCES = {
   finalChoice: 'A choice is final',
-  spectatorView: 'Spectators of a private room get the spectator view',
   accountName: 'Players have the name of their account',
   optionalPlayerId: "The player's id may be left out",
   sameTeamCheck: 'Skills and genders are checked alike for all clients',

@@ -349,7 +349,7 @@ fn event_text(event: Event) -> EventText {
         Event::JoinSpectateBattle => (
             "Spectate a battle.",
             "The spectator first receives a `battleEvent` of type `BATTLE_START` whose `data` is the full state, \
-             and then the battle's messages. Members of a private room see everything. In any other battle, a \
+             and then the battle's messages. Also in a private room, a \
              spectator sees of each player only what the opponent may see. `BATTLE_START` is sent again after a \
              reconnect. A session that is playing a battle cannot spectate.",
         ),
