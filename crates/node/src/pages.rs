@@ -6,6 +6,7 @@ mod download;
 mod files;
 mod game;
 mod link;
+mod local;
 mod look;
 pub mod packages;
 pub(crate) mod play;

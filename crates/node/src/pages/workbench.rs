@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
+use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -30,7 +31,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use super::files;
+use super::{files, local};
 use crate::app::App;
 use crate::packs;
 
@@ -58,7 +59,7 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
     }
     let has_rules = !names.is_empty();
     let list = get(move || std::future::ready(Json(names.clone())));
-    has_rules.then(|| router.route("/rules/api/games", list))
+    has_rules.then(|| router.route("/rules/api/games", list).route_layer(from_fn(local::only)))
 }
 
 /// Starts the workbench of one pack, and returns its routes.
