@@ -6,6 +6,7 @@ use std::process::Command;
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
+use crate::harness::fault_proxy::FaultProxy;
 use crate::harness::process::Options;
 use crate::harness::programs::program;
 use crate::harness::relay::SmtpRelay;
@@ -112,4 +113,32 @@ async fn auth_login_works_with_nonstandard_prompts() {
     let server = relay.configure(with("a wrong one")).start().await;
     assert_eq!(request_code(&server).await.status, StatusCode::INTERNAL_SERVER_ERROR);
     server.wait_for_log("the login of SMTP_USER").await;
+}
+
+#[tokio::test]
+async fn relay_that_has_had_tls_gets_nothing_without() {
+    let dir = certificates(
+        "openssl req -x509 $new -days 2 -keyout key.pem -out cert.pem -subj /CN=relay",
+    );
+    let (encrypted, plain) = (with_tls(dir.path()).await, SmtpRelay::start().await);
+    let proxy = FaultProxy::to(encrypted.port()).await;
+    let options = encrypted.configure(Options::default()).env("SMTP_PORT", &proxy.port.to_string());
+    let mut server = options.start().await;
+    let send = async |server: &Server, email: &str| {
+        let body = json!({"email": email, "playerId": guest(server).await, "purpose": "bind"});
+        Http::post(server, "/api/v1/email/send-verification-code").json(&body).send().await.status
+    };
+    assert_eq!(send(&server, ANN).await, 200);
+
+    proxy.redirect_to(plain.port());
+    assert_eq!(send(&server, "bob@game.example").await, 500);
+    server.kill9();
+    server.restart().await;
+    assert_eq!(send(&server, "cy@game.example").await, 500);
+    assert_eq!(plain.count(), 0);
+
+    server.kill9();
+    std::fs::remove_file(server.dir().join("smtp-has-tls")).expect("the file exists");
+    server.restart().await;
+    assert_eq!(send(&server, "dee@game.example").await, 200);
 }

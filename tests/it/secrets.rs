@@ -1,16 +1,19 @@
-//! No secret setting reaches a log, an error, a metric, a trace or a file, whichever service fails.
+//! No secret setting reaches a log, an error, a metric, a trace or a file, whichever service fails. One that can be
+//! guessed opens nothing.
 
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
-use crate::control::run_cli;
+use crate::control::{failure_output, run_cli, success_output};
+use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::Database;
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::redis::Redis;
-use crate::harness::{Http, Server, TestBattle, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, eventually, guest, jwt};
 use crate::operator::{console_get, console_token};
 use crate::personal::erasure::files_with;
 use crate::receiver::Receiver;
+use crate::tokens::{GuestTokens, refresh, require_tokens, verify};
 
 /// Part of every planted value. It is valid in Base64, in a URL and in a header.
 const PLANTED: &str = "Planted0";
@@ -162,4 +165,56 @@ async fn invalid_and_misplaced_secrets_are_not_shown() {
         assert!(text.contains("invalid TOML"), "{text}");
         assert_clean("the error", &text);
     }
+}
+
+const PLACEHOLDER: &str = "please-change-me-in-production-before-launch";
+
+#[tokio::test]
+async fn guessable_cluster_secret_is_replaced_before_the_raise() {
+    const PRETEND: &str = "SERVERV2_PRETEND_LEVEL";
+    const ERROR: &str = "CLUSTER_SECRET can be guessed";
+    let new =
+        TestCluster::planned().options(0).env("CLUSTER_SECRET", PLACEHOLDER).run_to_exit().await;
+    assert!(!new.status.success() && text_of(new).contains(ERROR));
+
+    let mut cluster = TestCluster::start_with(|_, options| options.env(PRETEND, "15")).await;
+    let stop_and_set = |cluster: &mut TestCluster, secret| {
+        for node in &mut cluster.nodes {
+            node.kill9();
+            node.set_env(PRETEND, "");
+            node.set_env("CLUSTER_SECRET", secret);
+        }
+    };
+    stop_and_set(&mut cluster, PLACEHOLDER);
+    cluster.restart_dead().await;
+    let refused = failure_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
+    assert!(refused.contains(ERROR), "{refused}");
+
+    stop_and_set(&mut cluster, "5d1c9f0e7b3a48c2a6e4f19b8d07c35e");
+    cluster.restart_dead().await;
+    let upgrade = async || run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await;
+    success_output(&eventually("the raise", upgrade, |it| it.status.success()).await);
+
+    stop_and_set(&mut cluster, PLACEHOLDER);
+    cluster.nodes.iter_mut().for_each(Server::start_again);
+    let has_refused = async || cluster.nodes.iter().any(|it| it.has_logged(ERROR));
+    eventually("a node to refuse the secret", has_refused, |it| *it).await;
+}
+
+#[tokio::test]
+async fn guessable_previous_secret_keeps_only_the_logins_that_the_cluster_knows() {
+    let mut server =
+        require_tokens(Options::default()).env("JWT_SECRET", PLACEHOLDER).start().await;
+    let ann = GuestTokens::create(&server).await;
+    server.kill9();
+    server.set_env("JWT_SECRET", jwt::SECRET);
+    server.set_env("JWT_SECRET_PREVIOUS", PLACEHOLDER);
+    server.restart().await;
+
+    let mut claims = json!({"playerId": ann.id, "exp": jwt::now() + 600});
+    assert_eq!(verify(&jwt::signed(PLACEHOLDER, &claims), &server).await, 401);
+    claims["type"] = "refresh".into();
+    assert_eq!(refresh(&jwt::signed(PLACEHOLDER, &claims), &server).await.0, 401);
+    assert_eq!(verify(&ann.access, &server).await, 200);
+    assert_eq!(refresh(&ann.refresh, &server).await.0, 200);
 }

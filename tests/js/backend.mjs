@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers'
 import { rest, Writer } from './rules/letters.mjs'
 import { until } from './wait.mjs'
 
-export const SECRETS = { BACKEND_SECRET: 'b'.repeat(32), EXTERNAL_LOGIN_SECRET: 'l'.repeat(32), WEBHOOK_SECRET: `whsec_${btoa('w'.repeat(32))}` }
+export const SECRETS = { BACKEND_SECRET: 'the-backend-secret-of-these-tests', EXTERNAL_LOGIN_SECRET: 'the-login-secret-of-all-these-tests', WEBHOOK_SECRET: `whsec_${btoa('w'.repeat(32))}` }
 
 /** Calls a route under `/api/v1/backend`. A request with `json` is a POST. @param {{ url: string }} node @param {string} path @param {object} [json] */
 export const backend = (node, path, json) => rest(node, `/backend${path}`, { token: SECRETS.BACKEND_SECRET, json })

@@ -14,7 +14,7 @@ import { clusterNodes, createGuest, devNode, Node, serverv2, startCluster, write
 import { MIB, smallVolume, withoutVolumes } from './volume.mjs'
 import { eventually, until } from './wait.mjs'
 
-const SECRET = 's'.repeat(32)
+const SECRET = 'the-login-secret-of-all-these-tests'
 const skip = withoutVolumes()
 
 afterEach(closeAll)
@@ -39,7 +39,7 @@ test('while one node is short of space, all refuse battles, accounts and uploads
   t.after(() => Promise.all(nodes.map(node => node.kill())).then(volume.close))
   const [other, small] = await Promise.all(nodes.map(node => node.start()))
   const logIn = externalId => rest(other, '/external-login', { token: SECRET, json: { externalId } })
-  const signUp = key => fetch(`${other.url}/api/v1/auth/create-guest`, { method: 'POST', headers: { 'idempotency-key': key } })
+  const signUp = key => fetch(`${other.url}/api/v1/auth/create-guest`, { method: 'POST', headers: { 'idempotency-key': `${key}-V1StGXR8_Z5jdHi6B` } })
   const [ann, bob, ...waiting] = await writers(other, small, other, other)
   await meet([ann, bob])
   const [host, friend] = [await Client.create(other.url), await Client.create(other.url)]

@@ -9,7 +9,7 @@ import { createGuest, startCluster, startServer } from './server.mjs'
 import { startPostgres } from './services.mjs'
 import { until } from './wait.mjs'
 
-const [SECRET, PREVIOUS] = ['s'.repeat(32), 'p'.repeat(40)]
+const [SECRET, PREVIOUS] = ['the-login-secret-of-all-these-tests', 'the-earlier-login-secret-of-these-tests']
 
 /** @param {{ url: string }} node @param {object} json */
 const logIn = (node, json, token = SECRET) => rest(node, '/external-login', { token, json })

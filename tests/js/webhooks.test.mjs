@@ -18,7 +18,7 @@ import { devNode, startCluster } from './server.mjs'
 import { eventually, until } from './wait.mjs'
 
 const [SECRET, PREVIOUS, OTHER] = ['a', 'b', 'c'].map(letter => `whsec_${btoa(letter.repeat(32))}`)
-const LOGIN_SECRET = 'l'.repeat(32)
+const LOGIN_SECRET = 'the-login-secret-of-all-these-tests'
 
 /** Every attempt, in order. `status` is what it was answered with, or nothing if it was left waiting. */
 const requests = []

@@ -32,6 +32,7 @@ mod file;
 mod identity;
 pub mod issue;
 mod legacy;
+pub mod memory;
 mod public;
 mod reload;
 mod throwaway;

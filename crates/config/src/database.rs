@@ -1,5 +1,7 @@
 //! Settings for an external database.
 
+use std::path::Path;
+
 use super::{Secret, SettingError};
 use crate::addresses::postgres::{self, PostgresTarget};
 
@@ -24,7 +26,7 @@ pub struct DatabaseSettings {
 
 impl DatabaseSettings {
     /// Merges the two URL settings and parses the result into `target`.
-    pub(super) fn resolve(&mut self, problems: &mut Vec<SettingError>) {
+    pub(super) fn resolve(&mut self, data_dir: &Path, problems: &mut Vec<SettingError>) {
         match (&self.url, self.supabase_url.take()) {
             (Some(url), Some(other)) if *url != other => problems.push(SettingError::text(
                 "DATABASE_URL and SUPABASE_DB_URL are both set and differ: set only one of them".into(),
@@ -41,7 +43,10 @@ impl DatabaseSettings {
             _ => {}
         }
         match self.url.as_ref().map(|url| postgres::parse_target(url.reveal())).transpose() {
-            Ok(target) => self.target = target,
+            Ok(target) => {
+                let data_dir = Some(data_dir.to_owned());
+                self.target = target.map(|it| PostgresTarget { data_dir, ..it });
+            }
             // The error describes the problem without revealing the URL.
             Err(problem) => problems.push(SettingError::text(format!(
                 "DATABASE_URL is (hidden) and cannot be used: {problem}"

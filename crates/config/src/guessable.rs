@@ -72,10 +72,34 @@ fn is_placeholder(text: &str) -> bool {
         || (is_covered[letters.len()] && digits < letters.len())
 }
 
-/// Refuses a signing secret that can be guessed.
+/// Returns whether a secret can be guessed.
+pub fn is_guessable(secret: &Secret) -> bool {
+    weakness(secret).is_some()
+}
+
+impl Settings {
+    /// Returns the error for a `CLUSTER_SECRET` that can be guessed. Only a cluster that is being upgraded may have one,
+    /// because all its nodes have to stop for the change.
+    pub fn check_cluster_secret(&self) -> Result<(), String> {
+        let secret = self.cluster_secret.as_ref();
+        let Some(why) =
+            secret.filter(|_| self.mode == Mode::Run && self.cluster_enabled).and_then(weakness)
+        else {
+            return Ok(());
+        };
+        Err(format!(
+            "CLUSTER_SECRET can be guessed, because {why}: anybody could act as a node. Stop all nodes, give them \
+             the same output of {GENERATE}, and start them again"
+        ))
+    }
+}
+
+/// Refuses the secrets that can be guessed, and without which a node cannot run or would be open.
 pub(super) fn check(settings: &Settings, problems: &mut Vec<SettingError>) {
-    let signing = settings.jwt_secret.as_ref().filter(|_| settings.mode == Mode::Run);
-    problems.extend(signing.and_then(weakness).map(|why| {
+    if settings.mode != Mode::Run {
+        return;
+    }
+    problems.extend(settings.jwt_secret.as_ref().and_then(weakness).map(|why| {
         SettingError::text(format!(
             "JWT_SECRET can be guessed, because {why}: anybody could sign tokens for any player. Set it to the output \
              of {GENERATE}. To keep players logged in, rotate it: set JWT_SECRET_PREVIOUS to the old secret. In a running \
@@ -83,37 +107,44 @@ pub(super) fn check(settings: &Settings, problems: &mut Vec<SettingError>) {
              docs/accounts.md"
         ))
     }));
+    problems.extend(settings.auth.api_secret.as_ref().and_then(weakness).map(|why| {
+        SettingError::text(format!(
+            "API_SECRET can be guessed, because {why}: anybody could call the lobby. Set it to the output of \
+             {GENERATE}, here and in your backend"
+        ))
+    }));
 }
 
-/// Returns a warning for each other secret that can be guessed. Those have a minimum length, and cannot be replaced
-/// without a change to another program or a stop of the cluster.
-pub(super) fn warnings(settings: &Settings) -> Vec<String> {
+/// Unsets the secrets of routes if they can be guessed, so that the game goes on without those routes. Warns of them, and
+/// of the other secrets that can be guessed.
+pub(super) fn withdraw(settings: &mut Settings) {
     if settings.mode != Mode::Run {
-        return Vec::new();
+        return;
     }
-    let (auth, replace) = (&settings.auth, format!("replace it with the output of {GENERATE}"));
-    let [login, previous_login] = &auth.external_login_secrets;
-    let [backend, previous_backend] = &auth.backend_secrets;
-    let [deploy, previous_deploy] = &auth.deploy_secrets;
-    let secrets = [
-        ("JWT_SECRET_PREVIOUS", &auth.previous_secret),
-        ("CLUSTER_SECRET", &settings.cluster_secret),
-        ("EXTERNAL_LOGIN_SECRET", login),
-        ("EXTERNAL_LOGIN_SECRET_PREVIOUS", previous_login),
-        ("BACKEND_SECRET", backend),
-        ("BACKEND_SECRET_PREVIOUS", previous_backend),
-        ("DEPLOY_SECRET", deploy),
-        ("DEPLOY_SECRET_PREVIOUS", previous_deploy),
-    ];
-    let warning = |(name, secret): (&str, &Option<Secret>)| {
-        let why = weakness(secret.as_ref()?)?;
-        let advice = match name.ends_with("_PREVIOUS") {
-            true => "it gives access for as long as it is set, so unset it as soon as you can",
-            false => &replace,
-        };
-        Some(format!("{name} can be guessed, because {why}: {advice}"))
-    };
-    secrets.into_iter().filter_map(warning).collect()
+    let (mut warnings, auth) = (Vec::new(), &mut settings.auth);
+    for (name, secrets) in [
+        ("EXTERNAL_LOGIN_SECRET", &mut auth.external_login_secrets),
+        ("BACKEND_SECRET", &mut auth.backend_secrets),
+        ("DEPLOY_SECRET", &mut auth.deploy_secrets),
+    ] {
+        for (suffix, secret) in ["", "_PREVIOUS"].into_iter().zip(secrets) {
+            let Some(why) = secret.as_ref().and_then(weakness) else { continue };
+            *secret = None;
+            let outcome = match suffix {
+                "" => format!("its routes are disabled; replace it with the output of {GENERATE}"),
+                _ => "it is not accepted; unset it".to_owned(),
+            };
+            warnings.push(format!("{name}{suffix} can be guessed, because {why}: {outcome}"));
+        }
+    }
+    warnings.extend(auth.previous_secret.as_ref().and_then(weakness).map(|why| {
+        format!(
+            "JWT_SECRET_PREVIOUS can be guessed, because {why}: it is accepted only for the logins that this cluster \
+             knows; unset it once your active players have renewed their tokens"
+        )
+    }));
+    warnings.extend(settings.check_cluster_secret().err());
+    settings.warnings.extend(warnings);
 }
 
 #[cfg(test)]

@@ -48,6 +48,7 @@ mod webhooks;
 pub use announce::AnnounceSettings;
 pub use auth::{AuthSettings, GuestAuth, Lifetime};
 pub use database::DatabaseSettings;
+pub use guessable::is_guessable;
 pub use load::{EffectiveSetting, load, load_only, shown};
 pub use mail::{MailProvider, MailSettings};
 pub use misspelt::misspelt_variables;

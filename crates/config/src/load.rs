@@ -79,12 +79,13 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
     }
     defaults::adjust(&mut settings, &|name| given.contains(name));
     settings.warnings.extend(super::mail::warning(&settings.mail));
-    settings.warnings.extend(super::guessable::warnings(&settings));
+    super::guessable::withdraw(&mut settings);
     settings.warnings.extend(super::peers::warning(&settings));
     if settings.instance_id.is_empty() {
         settings.instance_id = format!("node-{}", settings.node_id);
     }
-    settings.database.resolve(&mut problems);
+    settings.database.resolve(&settings.data_dir, &mut problems);
+    settings.mail.data_dir = Some(settings.data_dir.clone());
     settings.redis.resolve(&mut problems);
     settings.announce.check(settings.redis.address.is_some(), &mut problems);
     // Constraints between settings are only meaningful once every value is valid.

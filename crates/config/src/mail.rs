@@ -1,5 +1,7 @@
 //! Email settings: the provider, and rate limits for verification codes.
 
+use std::path::PathBuf;
+
 use super::{Mode, Secret, SettingError};
 
 /// How emails are delivered.
@@ -43,6 +45,8 @@ pub struct MailSettings {
     pub codes_per_address: u32,
     /// Maximum number of code requests per client IP address per hour. 0 means no limit.
     pub codes_per_ip: u32,
+    /// The directory in which the node remembers that the relay has TLS.
+    pub data_dir: Option<PathBuf>,
 }
 
 /// Returns the provider for settings that name none. Only `dev` logs codes unasked, because they log players in.

@@ -174,7 +174,7 @@ fn cluster_mode_requires_secrets() {
 }
 
 #[test]
-fn run_refuses_a_guessable_signing_secret_and_warns_of_other_ones() {
+fn guessable_secret_opens_nothing() {
     let weak = "your-super-secret-jwt-key-here";
     let text = load_error(Mode::Run, &[("JWT_SECRET", weak)], &SECRETS, None);
     assert!(text.contains("set JWT_SECRET_PREVIOUS to the old") && !text.contains(weak), "{text}");
@@ -184,6 +184,20 @@ fn run_refuses_a_guessable_signing_secret_and_warns_of_other_ones() {
         let warnings = load_with(Mode::Run, &flags, &SECRETS, None).unwrap().warnings;
         assert!(warnings[0].starts_with(&format!("{name} can be guessed")), "{warnings:?}");
     }
+    let long = weak.repeat(2);
+    let flags = [
+        "EXTERNAL_LOGIN_SECRET",
+        "EXTERNAL_LOGIN_SECRET_PREVIOUS",
+        "BACKEND_SECRET",
+        "BACKEND_SECRET_PREVIOUS",
+        "DEPLOY_SECRET",
+        "DEPLOY_SECRET_PREVIOUS",
+    ];
+    let auth = load_with(Mode::Run, &flags.map(|it| (it, &*long)), &SECRETS, None).unwrap().auth;
+    let secrets = [auth.external_login_secrets, auth.backend_secrets, auth.deploy_secrets];
+    assert!(secrets.iter().flatten().all(Option::is_none));
+    let text = load_error(Mode::Run, &[("API_SECRET", "sesame")], &SECRETS, None);
+    assert!(text.contains("API_SECRET can be guessed"), "{text}");
     let flags = [("BIND_HOST", "127.0.0.1"), ("PEERS", "1=127.0.0.1:1,2=127.0.0.1:2")];
     let warnings = load_with(Mode::Run, &flags, &SECRETS[..1], None).unwrap().warnings;
     assert!(warnings[0].starts_with("CLUSTER_SECRET is not set"), "{warnings:?}");

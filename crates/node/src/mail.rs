@@ -150,6 +150,13 @@ impl Mailer {
         })
     }
 
+    /// Remembers in the data directory that the relay has TLS, once it has.
+    pub(crate) fn remember_tls(&self) {
+        if let MailTransport::Smtp(relay) = &self.transport {
+            relay.tls_memory.allow_writing();
+        }
+    }
+
     /// Records failed deliveries in this history.
     pub(crate) fn with_history(self, history: Arc<History>) -> Self {
         Self { history, ..self }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::failed_start;
+use super::{create, failed_start};
 use crate::harness::guest;
 use crate::harness::postgres::{Postgres, chown_to_postgres};
 use crate::harness::process::Options;
@@ -115,6 +115,32 @@ async fn sslmode_is_enforced_for_private_ca_certificate() {
     let (code, text) =
         failed_start(options(&format!("{}?sslmode=require", plain.database().url))).await;
     assert_eq!(code, Some(1), "{text}");
+}
+
+#[tokio::test]
+async fn database_that_has_had_tls_is_not_used_without() {
+    let mut postgres = with_certificate().await;
+    let database = postgres.database();
+    let mut server = database.configure(Options::default()).start().await;
+    guest(&server).await;
+
+    postgres.stop();
+    for (file, text) in [
+        ("pg_hba.conf", "host all all all scram-sha-256\n"),
+        ("postgresql.auto.conf", "ssl = off\n"),
+    ] {
+        std::fs::write(postgres.data().join(file), text).expect("write the file");
+    }
+    postgres.start_again().await;
+    assert_ne!(create(&server).await.status, 200);
+    server.kill9();
+    server.start_again();
+    server.wait_for_log("has had TLS, and now offers none").await;
+    assert!(!server.wait_for_exit().await.success());
+
+    server.set_env("DATABASE_URL", &format!("{}?sslmode=disable", database.url));
+    server.restart().await;
+    guest(&server).await;
 }
 
 /// Runs `openssl` in a directory. The arguments contain no spaces.

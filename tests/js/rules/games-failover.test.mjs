@@ -14,7 +14,7 @@ import { eventually } from '../wait.mjs'
 import { chessPack } from './bundles.mjs'
 import { rest } from './letters.mjs'
 
-const DEPLOY_SECRET = 'd'.repeat(32)
+const DEPLOY_SECRET = 'the-deploy-secret-of-all-these-tests'
 const RANKED = { 'rulesets/ranked.toml': 'id = "ranked"\nrating = "elo"\n[clocks]\nturn = "10m"\ntotal = "none"\n' }
 /** The battles of each game. Their numbers differ, so that a rating of another game is noticed. */
 const BATTLES = { starter: 2, bullseye: 3, chess: 4 }

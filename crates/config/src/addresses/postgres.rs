@@ -93,6 +93,8 @@ pub struct PostgresTarget {
     pub connect_timeout: Duration,
     /// Warnings to show to the operator.
     pub warnings: Vec<String>,
+    /// The directory in which the node remembers that the servers have TLS.
+    pub data_dir: Option<std::path::PathBuf>,
 }
 
 /// Parses a connection string, falling back to the process's environment variables.
@@ -173,6 +175,7 @@ fn parse_with_env(
         must_write,
         connect_timeout: Duration::from_secs(connect_timeout_s),
         warnings,
+        data_dir: None,
     })
 }
 

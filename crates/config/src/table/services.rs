@@ -209,7 +209,7 @@ pub(super) const ROWS: &[Setting] = &[
     row("SMTP_SECURE", "smtp-secure", MAIL, Unset("true if SMTP_PORT is 465, otherwise false"),
         SettingKind::Switch { store: |s, v| s.mail.smtp_secure = Some(v) },
         "Whether the relay uses implicit TLS (port 465). Otherwise STARTTLS is used if the relay offers it, and \
-         is required before a password is sent to another host."),
+         is required from then on, and before a password is sent to another host."),
     row("SMTP_CA_FILE", "smtp-ca-file", MAIL, Unset("none: only public CAs are trusted"),
         text("the path of a PEM file", |s, v| {
             (!v.is_empty()).then(|| s.mail.smtp_ca_file = Some(v.to_owned()))

@@ -21,6 +21,7 @@ use mail_send::{Credentials, Error, SmtpClient};
 use rustls_pki_types::{CertificateDer, ServerName};
 use serverv2_base::certificates::CertificateFile;
 use serverv2_base::certificates::client::{self, Authorities};
+use serverv2_base::certificates::memory::TlsMemory;
 use serverv2_base::certificates::verifier::VerifyMode;
 use serverv2_config::MailSettings;
 use serverv2_raft::Stream;
@@ -57,6 +58,7 @@ pub(super) struct SmtpRelay {
     credentials: Option<Credentials<String>>,
     tls_mode: TlsMode,
     tls: TlsConnector,
+    pub(super) tls_memory: TlsMemory,
 }
 
 /// An email with its SMTP envelope. Both addresses have passed `is_address`.
@@ -73,7 +75,7 @@ enum TlsMode {
     Implicit,
     /// STARTTLS, which the relay must offer.
     Required,
-    /// STARTTLS, if the relay offers it.
+    /// STARTTLS, which is required once the relay has offered it.
     Opportunistic,
 }
 
@@ -112,7 +114,9 @@ impl SmtpRelay {
             Arc::new(client::config(Authorities::Bundled, trusted, verify_mode, None)?).into();
         let (host, port) = (host.to_owned(), settings.smtp_port);
         let greeting = greeting::name(settings);
-        Ok(Self { host, port, greeting, credentials, tls_mode, tls })
+        let tls_memory =
+            TlsMemory::read(settings.data_dir.as_deref(), "smtp", format!("{host}:{port}\n"));
+        Ok(Self { host, port, greeting, credentials, tls_mode, tls, tls_memory })
     }
 
     /// Sends one email.
@@ -155,6 +159,12 @@ impl SmtpRelay {
         client.read().await?.assert_positive_completion()?;
         let capabilities = client.ehlo(&self.greeting).await?;
         match (self.tls_mode, capabilities.has_capability(EXT_START_TLS)) {
+            (TlsMode::Opportunistic, false) if self.tls_memory.has_had_tls() => {
+                Err(Error::Io(io::Error::other(
+                    "it has had STARTTLS, and now offers none; if that is intended, delete the file smtp-has-tls in the \
+                 data directory, and restart the node",
+                )))
+            }
             (TlsMode::Implicit, _) | (TlsMode::Opportunistic, false) => Ok((client, capabilities)),
             (TlsMode::Required, false) => Err(Error::MissingStartTls),
             (TlsMode::Required | TlsMode::Opportunistic, true) => {
@@ -178,6 +188,7 @@ impl SmtpRelay {
     async fn encrypt(&self, client: Client) -> io::Result<Client> {
         let name = ServerName::try_from(self.host.clone()).map_err(io::Error::other)?;
         let stream = Box::new(self.tls.connect(name, client.stream).await?);
+        self.tls_memory.record();
         Ok(Client { stream, timeout: client.timeout })
     }
 }

@@ -19,7 +19,9 @@ pub(super) fn check_secret(
     headers: &HeaderMap,
 ) -> Result<(), ApiError> {
     if secrets[0].is_none() {
-        let text = format!("This route is disabled: set {setting}");
+        let text = format!(
+            "This route is disabled: set {setting} to the output of `openssl rand -hex 32`"
+        );
         return Err(ApiError::new(StatusCode::NOT_FOUND, text, disabled));
     }
     if has_secret(secrets, headers) {

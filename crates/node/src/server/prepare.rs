@@ -20,6 +20,7 @@ use serverv2_stores::accounts::postgres::{DatabaseError, check_target};
 use serverv2_stores::credentials::{SecretError, generated_secret};
 use tracing::{info, warn};
 
+use super::rehearsal;
 use crate::mail::{MailSetupError, Mailer};
 use crate::traces;
 
@@ -51,6 +52,8 @@ enum Problem {
     ReadOnly { path: PathBuf, error: io::Error },
     #[error(transparent)]
     Secret(#[from] SecretError),
+    #[error("{0}")]
+    ClusterSecret(String),
     #[error("listen on {1}: no interface on this host has that address: correct {0}")]
     ForeignAddress(&'static str, SocketAddr),
     #[error("{0} and {1} both use port {2}: give each its own")]
@@ -82,7 +85,10 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
     // A node with data may have stored its pack already.
     let new_engines = engines.as_ref().filter(|_| !has_data(settings));
     problems.keep(new_engines.map(check_first_pack).transpose());
-    let mailer = problems.keep(Mailer::new(&settings.mail));
+    let mailer = problems.keep(Mailer::new(&settings.mail).inspect(Mailer::remember_tls));
+    if !has_data(settings) || rehearsal::is_restored(&settings.data_dir) {
+        problems.keep(settings.check_cluster_secret().map_err(Problem::ClusterSecret));
+    }
     problems.keep(settings.database.target.as_ref().map(check_target).transpose());
     problems.keep(check_data_dir(settings));
     match (public_tls, peer_tls, engines, mailer) {

@@ -15,6 +15,11 @@ pub fn allow(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
+/// Returns whether a data directory was restored, and has not served for real.
+pub(super) fn is_restored(dir: &Path) -> bool {
+    [RESTORED, REHEARSED].iter().any(|it| dir.join(it).exists())
+}
+
 /// Checks that the directory suits this kind of start, and marks it if that is a rehearsal.
 pub(super) fn begin(dir: &Path, is_rehearsal: bool) -> io::Result<()> {
     match (is_rehearsal, dir.join(REHEARSED).exists()) {

@@ -1,8 +1,10 @@
-//! Opens connections to the first reachable and suitable server, using TLS as `sslmode` specifies.
+//! Opens connections to the first reachable and suitable server, using TLS as `sslmode` specifies. Once any of them has
+//! had TLS, only `disable` connects without it.
 //!
 //! Several servers are tried with staggered starts. A slow attempt continues beside the later ones, because the primary may
 //! be the most distant.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -10,6 +12,7 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use serverv2_base::certificates::memory::TlsMemory;
 use serverv2_config::addresses::postgres::{PostgresHost, PostgresTarget, SslMode};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -61,12 +64,16 @@ pub(super) struct PgConnector {
     states: Mutex<Vec<HostState>>,
     /// Why the latest connection fell back to plain text, if it did.
     fallback: Mutex<Option<String>>,
+    pub(super) tls_memory: TlsMemory,
 }
 
 impl PgConnector {
     pub(super) fn new(target: PostgresTarget) -> Self {
         let states = Mutex::new(vec![HostState::Unknown; target.hosts.len()]);
-        Self { target, states, fallback: Mutex::new(None) }
+        let hosts = target.hosts.iter().map(|it| format!("{}:{}\n", it.name, it.port));
+        let address = hosts.collect::<BTreeSet<_>>().into_iter().collect();
+        let tls_memory = TlsMemory::read(target.data_dir.as_deref(), "database", address);
+        Self { target, states, fallback: Mutex::new(None), tls_memory }
     }
 
     /// Returns the timeout for connecting to one server.
@@ -163,6 +170,10 @@ impl PgConnector {
         must_write: bool,
     ) -> Result<PgConnection, QueryError> {
         let mode = if host.name.starts_with('/') { SslMode::Disable } else { self.target.tls.mode };
+        if matches!(mode, SslMode::Allow | SslMode::Prefer) && self.tls_memory.has_had_tls() {
+            let connected = self.connect_with_mode(host, DriverSslMode::Require, must_write).await;
+            return connected.map_err(explain_lost_tls);
+        }
         let (first, second) = match mode {
             SslMode::Disable => (DriverSslMode::Disable, None),
             SslMode::Allow => (DriverSslMode::Disable, Some(DriverSslMode::Require)),
@@ -259,8 +270,22 @@ impl PgConnector {
             let _ = timeout(CLOSE_TIMEOUT, connection).await;
         });
         let is_encrypted = is_encrypted.load(Ordering::Relaxed);
+        if is_encrypted {
+            self.tls_memory.record();
+        }
         Ok(PgConnection { client, created, is_encrypted, _close_on_drop: close_on_drop })
     }
+}
+
+/// Says why TLS is required, if the server has answered that it has none.
+fn explain_lost_tls(error: QueryError) -> QueryError {
+    if !error.describe().contains("does not support TLS") {
+        return error;
+    }
+    QueryError::Tls(PgTlsError::new(
+        "the database has had TLS, and now offers none; if that is intended, set sslmode=disable"
+            .into(),
+    ))
 }
 
 /// Returns whether to retry with TLS after a failure without it, or the reverse.

@@ -39,8 +39,10 @@ impl PostgresAccounts {
         let DatabaseSettings { connections_max, takeover, is_rehearsal, .. } = *settings;
         let epoch = (!is_rehearsal).then(|| epoch::name(cluster.id().unwrap_or_default()));
         let mut claim = epoch.clone().map(|own| Claim::new(own, &cluster, takeover));
+        let connector = PgConnector::new(target);
+        connector.tls_memory.allow_writing();
         let database = Arc::new(Database {
-            pool: PgPool::new(PgConnector::new(target), connections_max, epoch),
+            pool: PgPool::new(connector, connections_max, epoch),
             id: OnceLock::new(),
             query_permits: Semaphore::new(QUERIES_WAITING_MAX),
             readers: Semaphore::new((connections_max as usize / 2).max(1)),

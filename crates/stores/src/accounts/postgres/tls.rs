@@ -29,7 +29,7 @@ pub(crate) struct PgTlsError {
 }
 
 impl PgTlsError {
-    fn new(message: String) -> Self {
+    pub(super) fn new(message: String) -> Self {
         Self { message, is_transient: false }
     }
 }
