@@ -156,7 +156,33 @@ impl Draw<'_> {
         };
         self.log.last_token.set(Some((player, token)));
         let lifetimes = self.lifetimes();
-        Some(RefreshTokens { player, token, remaining_ms: lifetimes.refresh_ms, lifetimes })
+        let level = self.of([0, self.machine.level(), self.machine.level()]);
+        Some(RefreshTokens::new((player, token), lifetimes.refresh_ms, lifetimes, level))
+    }
+
+    pub(crate) fn claim(&self) -> ClaimGuest {
+        let player = self.player();
+        let login = self.of([None, Some(id(&player.as_str().replace("player", "claim-")))]);
+        ClaimGuest::new(self.account(player), self.lifetimes(), login, self.machine.level())
+    }
+
+    pub(crate) fn change_access(&self) -> ChangeAccess {
+        let (player, hash) = (self.player(), [self.below(6) as u8; 32]);
+        let binding = Binding { at: WallTime(self.below(6) as u64), is_undone: self.one_in(2) };
+        let login = self.pick(self.machine.logins_of(self.records, player));
+        if let Some(Login { pair, .. }) = login
+            && self.machine.awaits_use(self.records, pair.access)
+        {
+            return ChangeAccess { player, change: AccessChange::TokenUsed(pair.access) };
+        }
+        let change = self.of([
+            AccessChange::AddSecret(hash),
+            AccessChange::KeepOnly(hash, TokenId(self.player().0)),
+            AccessChange::MarkUnproven,
+            AccessChange::RevokeUnproven,
+            AccessChange::Binding(binding),
+        ]);
+        ChangeAccess { player, change }
     }
 
     pub(crate) fn email(&self) -> Email {

@@ -219,6 +219,17 @@ impl Draw<'_> {
             4 => Protection::Binding(self.player(), Binding { at: now, is_undone: self.one_in(2) }),
             _ => Protection::LoginsEnded(self.player(), now),
         };
+        let player = self.player();
+        let protection = match self.pick(self.machine.logins_of(self.records, player)) {
+            Some(Login { pair, .. })
+                if self.machine.level() >= SAFEGUARDS_LEVEL && self.one_in(2) =>
+            {
+                let refresh = self.of([pair.refresh, pair.access]);
+                let later = TokenPair { refresh, issued_s: pair.issued_s + 1, ..pair };
+                Protection::Renewal(player, later, self.of([None, Some(pair.refresh)]))
+            }
+            _ => protection,
+        };
         Some(AdoptArchived {
             results: Vec::from_iter(result),
             protections: vec![protection; self.size(1, ADOPTED_MAX)],

@@ -31,7 +31,8 @@ const ERASURES: &str = "ERASURES";
 const CHECK: &str = "CHECK";
 
 /// What a restore cannot bring back. docs/backup.md has the whole list.
-const LOST: &str = "Lost if newer than the backup: moves, unfinished battles, queues, private rooms, holidays, deployed rules.";
+const LOST: &str = "Lost if newer than the backup: moves, unfinished battles, queues, private rooms, holidays, deployed rules. \
+    All console tokens and invitations end.";
 const LOST_WITHOUT_DATABASE: &str = "Lost too, unless a database has them: players, results, ratings, reports, bans, blocks, \
     logouts, erasures.";
 

@@ -53,7 +53,7 @@ async fn guest_created_with_a_token_always_needs_it(store: AccountStorage) {
     let create = || {
         let request =
             Http::post(&server, "/api/v1/auth/create-guest").json(&json!({"token": true}));
-        request.header("idempotency-key", "first-try").send()
+        request.header("idempotency-key", "V1StGXR8_Z5jdHi6B-myT").send()
     };
     let (id, token) = credentials(&create().await);
     assert_eq!(credentials(&create().await), (id.clone(), token.clone()), "a retry");
@@ -65,7 +65,7 @@ async fn only_the_first_claim_of_a_guest_succeeds(store: AccountStorage) {
     let (ann, bob) = (guest(&server).await, guest(&server).await);
     let socket = ClientBuilder::player(&server, &ann).open().await;
     socket.settle().await;
-    let keyed = |id| claim(&server, id).header("idempotency-key", "first-try").send();
+    let keyed = |id| claim(&server, id).header("idempotency-key", "V1StGXR8_Z5jdHi6B-myT").send();
     let (_, token) = credentials(&keyed(&ann).await);
     socket.closed_within(DEADLINE).await;
     assert_eq!(credentials(&keyed(&ann).await).1, token, "a retry");
@@ -116,4 +116,15 @@ async fn id_alone_gives_no_access_to_what_old_clients_do_not_use() {
         Http::get(&server, &path).send().await.assert_error(401, "TOKEN_MISSING", None);
     }
     socket.settle().await;
+}
+
+#[tokio::test]
+async fn claim_with_a_secret_id_can_be_repeated_until_its_tokens_are_used() {
+    let server = Server::with("GUEST_AUTH", "secret").start().await;
+    let secret = guest(&server).await;
+    let lost = credentials(&claim(&server, &secret).send().await);
+    let (_, token) = credentials(&claim(&server, &secret).send().await);
+    assert_eq!(token, lost.1);
+    assert_eq!(crate::tokens::verify(&token, &server).await, 200);
+    claim(&server, &secret).send().await.assert_error(401, TOKEN_REQUIRED, None);
 }

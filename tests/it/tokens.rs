@@ -200,9 +200,10 @@ async fn idempotency_key_is_bound_to_its_first_request(store: AccountStorage) {
     let name = "/api/v1/auth/update-player-name";
     let renaming = json!({"playerId": ann.id, "name": "Ann"});
     let (refresh_body, logout_path) = (json!({"refreshToken": ann.refresh}), "/api/v1/auth/logout");
-    assert_eq!(send("one", Method::PUT, name, renaming.clone()).await.status, 200);
-    assert_eq!(send("one", Method::POST, "/api/v1/auth/refresh", refresh_body).await.status, 422);
-    assert_eq!(send("one", Method::POST, logout_path, json!({})).await.status, 422);
+    let key = "V1StGXR8_Z5jdHi6B-myT";
+    assert_eq!(send(key, Method::PUT, name, renaming.clone()).await.status, 200);
+    assert_eq!(send(key, Method::POST, "/api/v1/auth/refresh", refresh_body).await.status, 422);
+    assert_eq!(send(key, Method::POST, logout_path, json!({})).await.status, 422);
     assert_eq!(verify(&ann.access, &server).await, 200, "the logout had no effect");
 
     let path = format!("/api/v1/sessions/{}", ann.id);

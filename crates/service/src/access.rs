@@ -11,7 +11,9 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
-use serverv2_machine::{Player, Records, TokenId, has_secret_id, is_protected};
+use serverv2_machine::{
+    AccessChange, ChangeAccess, Player, Records, TokenId, has_secret_id, is_protected,
+};
 use serverv2_raft::{Cluster, STALENESS_MAX, log_limited};
 use serverv2_stores::credentials::Claims;
 
@@ -32,18 +34,36 @@ impl Service {
     /// Validates an access token, also against the blacklist shared with other services, and returns its claims. If this
     /// node's state is stale, waits briefly for it to become fresh and retries once.
     pub async fn accept_token(&self, text: &str) -> Result<Claims, TokenRejection> {
-        match self.try_accept(text).await {
+        let claims = match self.try_accept(text).await {
             Err(TokenRejection::Stale) if self.cluster.wait_until_fresh().await => {
                 self.try_accept(text).await
             }
             result => result,
+        }?;
+        if self.cluster.read(|it, records| it.awaits_use(records, claims.token)).value {
+            let change = AccessChange::TokenUsed(claims.token);
+            // After a failure, the token's next use tries again.
+            let _ =
+                self.cluster.propose(ChangeAccess { player: claims.player, change }, None).await;
+            check_still_valid(&self.cluster, claims.token)?;
         }
+        Ok(claims)
+    }
+
+    /// Returns whether anybody could have made a token. If its secret can be guessed, only its id proves anything.
+    pub(crate) fn may_be_forged(&self, claims: &Claims) -> bool {
+        let (player, token) = (claims.player, claims.token);
+        claims.has_guessable_secret
+            && !self.cluster.read(|it, records| it.is_login_of(records, player, token)).value
     }
 
     /// A single attempt of `accept_token`.
     async fn try_accept(&self, text: &str) -> Result<Claims, TokenRejection> {
         let claims =
             self.tokens.access(text, random::wall_ms()).or(Err(TokenRejection::Invalid))?;
+        if self.may_be_forged(&claims) {
+            return Err(TokenRejection::Invalid);
+        }
         let (cluster, token) = (&self.cluster, (claims.token, claims.issued_s));
         if cluster.read(|it, records| it.is_login_ended(records, claims.player, token)).value {
             return Err(TokenRejection::Revoked);

@@ -13,8 +13,8 @@ use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
 use serverv2_machine::{
     AccessChange, BlockPlayer, ChangeAccess, ClaimGuest, CreatePlayer, EndSessions, GuestAccess,
-    Issued, Player, PlayerId, ProtectGuest, Rejection, RenamePlayer, ScopedKey, SecretId,
-    SessionId, SessionKey, has_secret_id, is_open_guest,
+    Issued, NanoId, Player, PlayerId, ProtectGuest, Rejection, RenamePlayer, ScopedKey, SecretId,
+    SessionId, SessionKey, TokenId, has_secret_id, is_open_guest,
 };
 use serverv2_stores::accounts::open_guests;
 
@@ -25,7 +25,7 @@ use crate::Service;
 type Result<T = (), E = AccountError> = std::result::Result<T, E>;
 
 /// A guest whom the caller may claim, from [`Service::claimable`].
-pub struct Claimable(Player);
+pub struct Claimable(Player, Option<SecretId>);
 
 impl Service {
     /// Fails if the operator has turned guests off.
@@ -73,14 +73,14 @@ impl Service {
         Ok((issued.player.clone(), Some(issued), None))
     }
 
-    /// Checks that a caller may claim a guest, given whether they have presented the guest's secret id.
-    pub async fn claimable(&self, player: Player, has_secret: bool) -> Result<Claimable> {
+    /// Checks that a caller may claim a guest, given the secret id that they have presented.
+    pub async fn claimable(&self, player: Player, secret: Option<SecretId>) -> Result<Claimable> {
         // Whether the guest is protected is left to the state machine, which recognises a retry of the first claim.
         let (id, mode) = (player.id, self.settings.auth.guests);
         if player.is_registered() || mode.needs_tokens() {
             return Err(Rejection::TokenRequired.into());
         }
-        if !has_secret {
+        if secret.is_none() {
             let read = self
                 .cluster
                 .read_linearizable(|_, it| (has_secret_id(it, id), is_open_guest(it, id)));
@@ -90,13 +90,13 @@ impl Service {
                 _ => {}
             }
         }
-        self.check_proven(id).map(|()| Claimable(player))
+        self.check_proven(id).map(|()| Claimable(player, secret))
     }
 
     /// Protects a guest with tokens, for a caller at this address.
     pub async fn claim_guest(
         &self,
-        Claimable(player): Claimable,
+        Claimable(player, secret): Claimable,
         from: &str,
         key: Option<ScopedKey>,
     ) -> Result<Issued> {
@@ -107,7 +107,13 @@ impl Service {
         if is_elsewhere.value {
             return Err(AccountError::ConnectedElsewhere);
         }
-        let claim = ClaimGuest { player, lifetimes: self.settings.auth.lifetimes() };
+        // A retry has the same secret id or key, but may come much later and from another address.
+        let nonce = secret.map(|it| it.reveal().to_owned());
+        let nonce = nonce.or_else(|| key.as_ref().map(|it| it.key.to_string()));
+        let login = nonce.map(|it| self.codes.derive(it.as_bytes(), &format!("claim {id}")));
+        let login = login.map(|it| TokenId(NanoId::from_entropy(&it)));
+        let level = self.cluster.read(|machine, _| machine.level()).value;
+        let claim = ClaimGuest::new(player, self.settings.auth.lifetimes(), login, level);
         let issued = self.cluster.propose(claim, key).await?.reply;
         key_reused_if(issued.player.id != id).map(|()| issued)
     }

@@ -139,6 +139,12 @@ impl Codes {
         self.reindex();
     }
 
+    /// Removes all codes. The rate limits go on.
+    pub(crate) fn end_all(&mut self) {
+        self.codes.clear();
+        self.by_age.clear();
+    }
+
     fn remove_expired(&mut self, now: LogTime) {
         while let Some((_, code_key)) = self.by_age.get_min()
             && self.codes.get(code_key).is_none_or(|code| code.is_expired(now))

@@ -132,6 +132,10 @@ impl CommandHandler for RefreshExternalTokens {
     const LEVEL: u32 = 1;
     const ACCOUNTS: AccountRequirement = AccountRequirement::External;
 
+    fn required_level(&self) -> u32 {
+        self.refresh.required_level()
+    }
+
     fn apply(
         &self,
         machine: &mut Machine,

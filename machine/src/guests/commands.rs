@@ -8,11 +8,13 @@ use serde::{Deserialize, Serialize};
 use super::{Binding, GuestAccess};
 use crate::accounts::external::check_size;
 use crate::applied::{Done, Issued};
+use crate::clock::LogTime;
+use crate::codec::Added;
 use crate::commands::CommandHandler;
 use crate::effect::Effect;
 use crate::guests;
 use crate::ids::{PlayerId, TokenId};
-use crate::levels::{DEFAULTS_LEVEL, PROTECTION_LEVEL};
+use crate::levels::{DEFAULTS_LEVEL, PROTECTION_LEVEL, SAFEGUARDS_LEVEL};
 use crate::limits::SECRET_IDS_MAX;
 use crate::records::{Player, Single, single_key};
 use crate::rejection::Rejection;
@@ -50,19 +52,38 @@ impl fmt::Display for ProtectGuest {
     }
 }
 
-/// Protects a guest and issues their first token pair. Of several claims, only the first succeeds.
+/// Protects a guest and issues their first token pair. Of several claims, only the first and its retries succeed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimGuest {
     /// The account, as the proposer found it.
     pub player: Player,
     /// Lifetimes of the pair.
     pub lifetimes: TokenLifetimes,
+    /// An id in the family of the new login, derived from a secret of the client. A claim with the same one is a retry,
+    /// and gets the pair again while that awaits use.
+    pub login: Added<Option<TokenId>, SAFEGUARDS_LEVEL>,
+}
+
+impl ClaimGuest {
+    /// Returns the command for a cluster at this feature level.
+    pub fn new(
+        player: Player,
+        lifetimes: TokenLifetimes,
+        login: Option<TokenId>,
+        level: u32,
+    ) -> Self {
+        Self { player, lifetimes, login: Added::at_level(level, login) }
+    }
 }
 
 impl CommandHandler for ClaimGuest {
     const POSITION: u32 = 56;
     const KIND: u8 = 57;
     const LEVEL: u32 = PROTECTION_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        Self::LEVEL.max(self.login.layout())
+    }
 
     fn apply(
         &self,
@@ -71,6 +92,11 @@ impl CommandHandler for ClaimGuest {
     ) -> Result<Issued, Rejection> {
         check_size(&self.player)?;
         let player = ctx.records.player(self.player.id).unwrap_or_else(|| self.player.clone());
+        let known = self.login.and_then(|it| machine.family(ctx.records, it.family()));
+        if let Some(family) = known.filter(|it| it.is_unused_claim_of(&player)) {
+            let pair = machine.repeat_pair(ctx, family, self.lifetimes);
+            return Ok(Issued { player, pair });
+        }
         if player.is_registered() || guests::is_protected(ctx.records, player.id) {
             return Err(Rejection::TokenRequired);
         }
@@ -79,7 +105,13 @@ impl CommandHandler for ClaimGuest {
             machine.revoke(ctx, login.pair.access, login.end)?;
         }
         ProtectGuest { player: player.id }.apply(machine, ctx)?;
-        Ok(machine.issue(ctx, player, self.lifetimes))
+        let is_new = |it: &TokenId| known.is_none() && !machine.is_revoked(ctx.records, *it);
+        let Some(id) = self.login.filter(is_new).map(|it| it.family()) else {
+            return Ok(machine.issue(ctx, player, self.lifetimes));
+        };
+        let issued = machine.next_pair(ctx, id, player, None, self.lifetimes, LogTime::default());
+        machine.await_use(ctx, id, true);
+        Ok(issued)
     }
 }
 
@@ -89,7 +121,7 @@ impl fmt::Display for ClaimGuest {
     }
 }
 
-/// Changes a player's [`GuestAccess`], or their [`Binding`]. Idempotent.
+/// Changes a player's [`GuestAccess`], their [`Binding`], or one of their logins. Idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeAccess {
     /// The player.
@@ -112,12 +144,21 @@ pub enum AccessChange {
     KeepOnly([u8; 32], TokenId),
     /// Records that an email address was bound or unbound, in case the external database loses that.
     Binding(Binding),
+    /// Records that a client has this access token, so that the request for its pair cannot be repeated any more.
+    TokenUsed(TokenId),
 }
 
 impl CommandHandler for ChangeAccess {
     const POSITION: u32 = 95;
     const KIND: u8 = 108;
     const LEVEL: u32 = DEFAULTS_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        match self.change {
+            AccessChange::TokenUsed(_) => SAFEGUARDS_LEVEL,
+            _ => Self::LEVEL,
+        }
+    }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let player = self.player;
@@ -162,7 +203,11 @@ impl CommandHandler for ChangeAccess {
                 binding.store(ctx.records, player);
                 machine.archive(ctx, &Protection::Binding(player, binding));
             }
+            AccessChange::TokenUsed(token) if machine.awaits_use(ctx.records, token) => {
+                machine.await_use(ctx, token.family(), false);
+            }
             AccessChange::AddSecret(_)
+            | AccessChange::TokenUsed(_)
             | AccessChange::Binding(_)
             | AccessChange::MarkUnproven
             | AccessChange::RevokeUnproven => {}
@@ -180,6 +225,7 @@ impl fmt::Display for ChangeAccess {
             AccessChange::KeepOnly(..) => "keep-only",
             AccessChange::Binding(Binding { is_undone: true, .. }) => "unbind",
             AccessChange::Binding(_) => "bind",
+            AccessChange::TokenUsed(_) => "token-used",
         };
         write!(f, "change-access {} {change}", self.player)
     }

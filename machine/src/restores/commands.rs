@@ -20,8 +20,9 @@ use crate::correspondence::CorrespondenceView;
 use crate::erasures::state::check_not_erased;
 use crate::guests::commands::{AccessChange, ChangeAccess, ProtectGuest};
 use crate::ids::{PlayerId, RoomId, RuleSetId};
-use crate::levels::{DEFAULTS_LEVEL, EPOCH_LEVEL, RESULTS_LEVEL};
+use crate::levels::{DEFAULTS_LEVEL, EPOCH_LEVEL, RESULTS_LEVEL, SAFEGUARDS_LEVEL};
 use crate::limits::{ADOPTED_MAX, END_REASON_BYTES_MAX, RESTORED_MAX, truncated};
+use crate::queues::view::TicketView;
 use crate::ratings::{RatedBattle, Rating, RatingsWriter};
 use crate::records::{self, Counter, Single, counter_key, number, single_key};
 use crate::rejection::Rejection;
@@ -38,12 +39,18 @@ pub struct BeginEpoch {
     pub id: [u8; 16],
     /// Whether no deadline decides a running battle against a player who has not returned to it (`restores/returns.rs`).
     pub awaits_players: Added<bool, DEFAULTS_LEVEL>,
+    /// Whether the verification codes and invitations end. Any of them may have been used or withdrawn since the backup.
+    pub ends_offers: Added<bool, SAFEGUARDS_LEVEL>,
 }
 
 impl BeginEpoch {
     /// Returns the command for a cluster at this feature level.
     pub fn new(id: [u8; 16], level: u32) -> Self {
-        Self { id, awaits_players: Added::at_level(level, true) }
+        Self {
+            id,
+            awaits_players: Added::at_level(level, true),
+            ends_offers: Added::at_level(level, true),
+        }
     }
 }
 
@@ -53,7 +60,7 @@ impl CommandHandler for BeginEpoch {
     const LEVEL: u32 = EPOCH_LEVEL;
 
     fn required_level(&self) -> u32 {
-        Self::LEVEL.max(self.awaits_players.layout())
+        Self::LEVEL.max(codec::layout_of(self))
     }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
@@ -73,9 +80,20 @@ impl CommandHandler for BeginEpoch {
             if *self.awaits_players {
                 *machine.restored_at = Some(ctx.now);
             }
+            if *self.ends_offers {
+                end_offers(machine, ctx);
+            }
             ctx.records.set(counter_key(Counter::ReconciledRestore), None);
         }
         Ok(Done)
+    }
+}
+
+fn end_offers(machine: &mut Machine, ctx: &mut ApplyContext<'_>) {
+    machine.codes.end_all();
+    let invitations = machine.all_tickets().filter(TicketView::is_invitation);
+    for session in invitations.map(|it| it.session.clone()).collect::<Vec<_>>() {
+        machine.drop_ticket(ctx, &session);
     }
 }
 
@@ -129,10 +147,12 @@ impl CommandHandler for AdoptArchived {
     const IS_LARGE: bool = true;
 
     fn required_level(&self) -> u32 {
-        let is_access = |it: &_| matches!(it, Protection::Access(..) | Protection::Binding(..));
-        let has_access = self.protections.iter().any(is_access);
-        let level = if has_access { DEFAULTS_LEVEL } else { Self::LEVEL };
-        level.max(codec::layout_of(&self.results))
+        let levels = self.protections.iter().map(|it| match it {
+            Protection::Access(..) | Protection::Binding(..) => DEFAULTS_LEVEL,
+            Protection::Renewal(..) => SAFEGUARDS_LEVEL,
+            _ => Self::LEVEL,
+        });
+        levels.fold(Self::LEVEL.max(codec::layout_of(&self.results)), u32::max)
     }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
@@ -256,6 +276,13 @@ fn adopt_protection(
         }
         Protection::Binding(player, binding) => {
             ChangeAccess { player, change: AccessChange::Binding(binding) }.apply(machine, ctx)?;
+        }
+        Protection::Renewal(player, pair, repeatable) => {
+            check_not_erased(ctx, player)?;
+            if !machine.uses_external_database() || pair.access.family() != pair.refresh.family() {
+                return Err(Rejection::InputInvalid);
+            }
+            machine.adopt_renewal(ctx, (player, pair, repeatable));
         }
     }
     Ok(())

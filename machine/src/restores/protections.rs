@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::applied::TokenPair;
 use crate::bans::{Ban, BanTarget, BansView};
 use crate::clock::{LogTime, WallTime};
 use crate::codec::{self, CodecError};
@@ -39,6 +40,9 @@ pub enum Protection {
     Access(PlayerId, GuestAccess),
     /// This player's latest binding of an email address. Requires feature level 15.
     Binding(PlayerId, Binding),
+    /// The pair that a login of this player last got for a refresh token, with that token while the pair awaits use.
+    /// Requires feature level 16.
+    Renewal(PlayerId, TokenPair, Option<TokenId>),
 }
 
 impl Protection {
@@ -52,6 +56,8 @@ impl Protection {
             Self::LoginsEnded(player, _) => format!("logins {player}"),
             Self::Access(player, _) => format!("access {player}"),
             Self::Binding(player, _) => format!("binding {player}"),
+            // After the others in the order of adoption, so that the end of a player's logins spares the later ones.
+            Self::Renewal(player, pair, _) => format!("renewal {player} {}", pair.refresh.family()),
         }
     }
 
@@ -62,7 +68,8 @@ impl Protection {
             Self::Guest(player)
             | Self::LoginsEnded(player, _)
             | Self::Access(player, _)
-            | Self::Binding(player, _) => vec![player],
+            | Self::Binding(player, _)
+            | Self::Renewal(player, ..) => vec![player],
             Self::Ban(..) | Self::Logout(..) => Vec::new(),
         }
     }
@@ -179,7 +186,8 @@ impl Machine {
         self.archive(ctx, &of_ban(ctx.records, target, ban));
     }
 
-    /// Returns up to `limit` of the protections that are in force, starting after this one. The last page is empty.
+    /// Returns up to `limit` of the protections that are in force, starting after this one, but no renewals. The
+    /// last page is empty.
     pub fn protections_after(
         &self,
         records: &dyn Records,
@@ -248,6 +256,7 @@ impl Machine {
             Some(&Protection::Guest(player)) => (guests(&[player]), 5),
             Some(&Protection::Access(player, _)) => (access(&[player]), 6),
             Some(&Protection::Binding(player, _)) => (bindings(&[player]), 7),
+            Some(Protection::Renewal(..)) => (Vec::new(), 7),
         };
         let later = first_pages[next_kind..].iter().map(|first_page| first_page());
         [page].into_iter().chain(later).find(|it| !it.is_empty()).unwrap_or_default()
@@ -273,6 +282,9 @@ impl Machine {
             Protection::LoginsEnded(player, at) => Self::logins_ended(records, player) >= Some(at),
             Protection::Access(player, ref access) => GuestAccess::of(records, player) == *access,
             Protection::Binding(player, binding) => Binding::of(records, player) >= Some(binding),
+            Protection::Renewal(player, pair, repeatable) => {
+                self.has_renewal(records, (player, pair, repeatable), now)
+            }
         }
     }
 }

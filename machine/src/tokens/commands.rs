@@ -6,6 +6,7 @@
 //! |---|---|
 //! | the family's newest | the next pair |
 //! | the previous one, within [`REFRESH_REPEAT_MS`] | the same pair again, because the first response was lost |
+//! | the previous one, later, while the pair has not been used | the same pair with new times of expiry |
 //! | any other of a known family | rejected, and the family is revoked because the token was copied |
 //! | one of an unknown family | a new pair; the family is tracked from then on |
 //!
@@ -21,10 +22,11 @@ use serde::{Deserialize, Serialize};
 use super::TokenLifetimes;
 use crate::accounts::commands::CreatePlayer;
 use crate::applied::{Done, Ended, Issued};
+use crate::codec::Added;
 use crate::commands::{AccountRequirement, CommandHandler};
 use crate::erasures::state::check_not_erased;
 use crate::ids::{PlayerId, TokenId};
-use crate::levels::BACKEND_LEVEL;
+use crate::levels::{BACKEND_LEVEL, SAFEGUARDS_LEVEL};
 use crate::records::Player;
 use crate::rejection::Rejection;
 use crate::sessions::commands::end_all;
@@ -41,6 +43,8 @@ pub struct RefreshTokens {
     pub remaining_ms: u64,
     /// Lifetimes of the new pair.
     pub lifetimes: TokenLifetimes,
+    /// Whether the exchange can be repeated until the new pair has been used, and is copied to an external database.
+    pub awaits_use: Added<bool, SAFEGUARDS_LEVEL>,
 }
 
 impl CommandHandler for RefreshTokens {
@@ -48,6 +52,10 @@ impl CommandHandler for RefreshTokens {
     const KIND: u8 = 16;
     const LEVEL: u32 = 1;
     const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
+
+    fn required_level(&self) -> u32 {
+        Self::LEVEL.max(self.awaits_use.layout())
+    }
 
     fn apply(
         &self,
@@ -60,6 +68,16 @@ impl CommandHandler for RefreshTokens {
 }
 
 impl RefreshTokens {
+    /// Returns the command for a cluster at this feature level.
+    pub fn new(
+        (player, token): (PlayerId, TokenId),
+        remaining_ms: u64,
+        lifetimes: TokenLifetimes,
+        level: u32,
+    ) -> Self {
+        Self { player, token, remaining_ms, lifetimes, awaits_use: Added::at_level(level, true) }
+    }
+
     /// Refreshes the tokens of a player whom the caller has already looked up.
     pub(crate) fn refresh(
         &self,
@@ -78,7 +96,8 @@ impl RefreshTokens {
             Some(family) if family.player != self.player => return Err(Rejection::TokenRevoked),
             Some(family) if family.pair.refresh == self.token => family.end.max(presented_end),
             Some(family) if family.is_retry(self.token, ctx.now) => {
-                return Ok(Issued { player, pair: family.pair });
+                let pair = machine.repeat_pair(ctx, family, self.lifetimes);
+                return Ok(Issued { player, pair });
             }
             Some(_) => {
                 machine.revoke(ctx, self.token, presented_end)?;
@@ -86,6 +105,9 @@ impl RefreshTokens {
             }
         };
         let issued = machine.next_pair(ctx, id, player, Some(self.token), self.lifetimes, end);
+        if *self.awaits_use {
+            machine.await_use(ctx, id, true);
+        }
         if known.is_none() {
             machine.evict_logins(ctx.records, self.player);
         }
@@ -95,7 +117,7 @@ impl RefreshTokens {
 
 impl fmt::Display for RefreshTokens {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { player, token, remaining_ms, lifetimes } = self;
+        let Self { player, token, remaining_ms, lifetimes, .. } = self;
         write!(f, "refresh-tokens {token} of {player} left={remaining_ms}ms {lifetimes}")
     }
 }

@@ -16,6 +16,7 @@
 //! Ending all logins of a player therefore also stores the time, and every older token that is not tracked is rejected.
 
 pub(crate) mod commands;
+mod handover;
 mod stored;
 
 use std::fmt;
@@ -26,12 +27,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::applied::{Issued, Reply, TokenPair};
 use crate::clock::{LogTime, WallTime};
+use crate::codec::Added;
 use crate::dedup::ScopedKey;
 use crate::due::Due;
 use crate::effect::Effect;
 use crate::guests::visits;
 use crate::ids::{FamilyId, NanoId, PlayerId, TokenId};
-use crate::levels::STORED_LOGINS_LEVEL;
+use crate::levels::{SAFEGUARDS_LEVEL, STORED_LOGINS_LEVEL};
 use crate::limits::{
     LOGINS_PER_PLAYER_MAX, LOGINS_SWEPT_MAX, LOGINS_TICK_MAX, REFRESH_REPEAT_MS, REVOCATIONS_MAX,
 };
@@ -77,6 +79,8 @@ pub(crate) struct TokenFamily {
     pub(crate) refreshed: LogTime,
     /// Time at which all of its tokens have expired.
     pub(crate) end: LogTime,
+    /// Whether the client may lack the pair, because nobody has used it yet (`tokens/handover.rs`).
+    pub(crate) awaits_use: Added<bool, SAFEGUARDS_LEVEL>,
 }
 
 /// The families and revocations of lower feature levels, which are in memory (`replay/logins.rs`).
@@ -117,10 +121,27 @@ fn page<T: Ord>(
 }
 
 impl TokenFamily {
-    /// Returns whether this token was exchanged for the current pair recently enough to be a retry after a lost reply.
+    /// Returns whether this token was exchanged for the current pair, and may be retrying after a lost reply.
     pub(crate) fn is_retry(&self, token: TokenId, now: LogTime) -> bool {
-        self.previous == Some(token) && now.ms_since(self.refreshed) < REFRESH_REPEAT_MS
+        self.previous == Some(token) && (*self.awaits_use || self.is_recent(now))
     }
+
+    fn is_recent(&self, now: LogTime) -> bool {
+        now.ms_since(self.refreshed) < REFRESH_REPEAT_MS
+    }
+}
+
+/// Returns an access and a refresh token as issued now, and the time at which both have expired.
+fn dated(
+    ctx: &ApplyContext<'_>,
+    [access, refresh]: [TokenId; 2],
+    lifetimes: TokenLifetimes,
+) -> (TokenPair, LogTime) {
+    let issued_s = ctx.wall.0 / 1_000;
+    let [access_expires_s, refresh_expires_s] =
+        [lifetimes.access_ms, lifetimes.refresh_ms].map(|ms| issued_s.saturating_add(ms / 1_000));
+    let pair = TokenPair { access, refresh, issued_s, access_expires_s, refresh_expires_s };
+    (pair, ctx.now.plus_ms(lifetimes.access_ms.max(lifetimes.refresh_ms)))
 }
 
 fn key(player: PlayerId) -> Vec<u8> {
@@ -192,7 +213,8 @@ impl Machine {
         (token, issued_s): (TokenId, u64),
         key: &ScopedKey,
     ) -> Option<TokenId> {
-        let TokenFamily { pair, previous, .. } = self.family(records, token.family())?;
+        let TokenFamily { pair, previous, awaits_use, .. } =
+            self.family(records, token.family())?;
         if token == pair.refresh || Some(token) == previous {
             return None;
         }
@@ -201,13 +223,20 @@ impl Machine {
         }
         let is_later = issued_s > pair.issued_s
             || (issued_s == pair.issued_s && self.stores_logins() && token.follows(pair.refresh));
-        is_later.then_some(pair.refresh)
+        // The reply to its first exchange may have been lost for longer than the key is kept.
+        let retry = previous.filter(|it| *awaits_use && token.follows(*it));
+        is_later.then_some(pair.refresh).or(retry)
     }
 
     /// Returns whether exchanging this refresh token at `now` would count as theft.
     pub fn is_used(&self, records: &dyn Records, token: TokenId, now: LogTime) -> bool {
         let family = self.family(records, token.family());
         family.is_some_and(|it| it.pair.refresh != token && !it.is_retry(token, now))
+    }
+
+    /// Returns whether a token's id is of one of this player's logins. Only that login's client knows such an id.
+    pub fn is_login_of(&self, records: &dyn Records, player: PlayerId, token: TokenId) -> bool {
+        self.family(records, token.family()).is_some_and(|it| it.player == player)
     }
 
     pub(crate) fn family(&self, records: &dyn Records, id: FamilyId) -> Option<TokenFamily> {
@@ -258,21 +287,13 @@ impl Machine {
     ) -> Issued {
         visits::record(ctx.records, player.id, ctx.now);
         let token = |tag| TokenId::in_family(id, NanoId::from_entropy(&ctx.derive_bytes(tag)));
-        let issued_s = ctx.wall.0 / 1_000;
-        let expires_s = |ms: u64| issued_s.saturating_add(ms / 1_000);
         let refresh = token(b"refresh token");
         let numbered = previous.filter(|_| self.stores_logins());
-        let pair = TokenPair {
-            access: token(b"access token"),
-            refresh: numbered.map_or(refresh, |previous| refresh.numbered_after(previous)),
-            issued_s,
-            access_expires_s: expires_s(lifetimes.access_ms),
-            refresh_expires_s: expires_s(lifetimes.refresh_ms),
-        };
-        let pair_expiry = ctx.now.plus_ms(lifetimes.access_ms.max(lifetimes.refresh_ms));
-        let (refreshed, end) = (ctx.now, end.max(pair_expiry));
+        let refresh = numbered.map_or(refresh, |previous| refresh.numbered_after(previous));
+        let (pair, pair_expiry) = dated(ctx, [token(b"access token"), refresh], lifetimes);
+        let (refreshed, end, awaits_use) = (ctx.now, end.max(pair_expiry), Added(false));
         self.remove_family(ctx.records, id);
-        let family = TokenFamily { player: player.id, pair, previous, refreshed, end };
+        let family = TokenFamily { player: player.id, pair, previous, refreshed, end, awaits_use };
         self.insert_family(ctx, id, family);
         Issued { player, pair }
     }

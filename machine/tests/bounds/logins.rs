@@ -20,7 +20,7 @@ fn oldest_token_family_is_evicted_but_revocations_are_not() {
     world.ok(CreatePlayer { player, name: "p".into() });
     let refresh = |number: usize| {
         let token = token(number);
-        RefreshTokens { player, token, remaining_ms: 1_000_000_000, lifetimes }
+        RefreshTokens::new((player, token), 1_000_000_000, lifetimes, 1)
     };
     for number in 0..TOKEN_FAMILIES_MAX {
         world.now += 1;
@@ -56,7 +56,7 @@ fn log_in(world: &mut Fixture, player: usize, number: usize) {
     let (player, lifetimes) = (player_id(player), TokenLifetimes { access_ms: 1, refresh_ms: 1 });
     world.apply(CreatePlayer { player, name: "p".into() });
     world.now += 1;
-    world.ok(RefreshTokens { player, token: token(number), remaining_ms: 1_000_000, lifetimes });
+    world.ok(RefreshTokens::new((player, token(number)), 1_000_000, lifetimes, 1));
 }
 
 #[test]

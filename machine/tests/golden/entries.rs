@@ -96,10 +96,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         ("end-battle", EndBattle { room, after: 4_000, outcome, digest: Digest([6; 32]) }.into()),
         ("abort-battle", AbortBattle { room, after: 0 }.into()),
         ("tick", Tick.into()),
-        (
-            "refresh-tokens",
-            RefreshTokens { player: owner, token, remaining_ms: 5, lifetimes: LIFETIMES }.into(),
-        ),
+        ("refresh-tokens", RefreshTokens::new((owner, token), 5, LIFETIMES, 1).into()),
         ("revoke-token", RevokeToken { token, remaining_ms: 15_552_000_000 }.into()),
         (
             "create-guest-with-tokens",
@@ -158,12 +155,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         (
             "refresh-tokens-outside",
             RefreshExternalTokens {
-                refresh: RefreshTokens {
-                    player: owner,
-                    token,
-                    remaining_ms: 5,
-                    lifetimes: LIFETIMES,
-                },
+                refresh: RefreshTokens::new((owner, token), 5, LIFETIMES, 1),
                 player: registered(),
             }
             .into(),

@@ -1,8 +1,9 @@
-//! Fixtures for secret ids, from feature level 15 on.
+//! Fixtures for secret ids, from feature level 15 on, and for logins that await use.
 
 use serverv2_machine::{
-    AccessChange, AdoptArchived, Binding, ChangeAccess, Command, Entry, ExpireGuests, ExpiryStep,
-    GuestAccess, Machine, MemoryRecords, NodeUp, Protection, RaiseLevel, SetOpenGuests, WallTime,
+    AccessChange, AdoptArchived, BeginEpoch, Binding, ChangeAccess, ClaimGuest, Command, Entry,
+    ExpireGuests, ExpiryStep, GuestAccess, Machine, MemoryRecords, NodeUp, Player, Protection,
+    RaiseLevel, RefreshTokens, SetOpenGuests, TokenLifetimes, TokenPair, WallTime,
 };
 
 use crate::{proposal, scripted_state_with, session};
@@ -25,7 +26,40 @@ fn commands() -> [(&'static str, Command); 6] {
     ]
 }
 
-/// Returns an entry for every command.
+/// The commands that keep a login with its client, from feature level 16 on.
+fn handovers() -> [(&'static str, Command); 5] {
+    let player = session("ann", "1").player;
+    let [access, refresh] = ["a", "b"].map(|it| format!("{it:t>21}").parse().unwrap());
+    let pair =
+        TokenPair { access, refresh, issued_s: 1, access_expires_s: 2, refresh_expires_s: 3 };
+    let lifetimes = TokenLifetimes { access_ms: 4, refresh_ms: 5 };
+    let guest = Player {
+        id: player,
+        name: "ann".into(),
+        created: WallTime(6),
+        last_login: WallTime(6),
+        email: None,
+        email_bound: None,
+    };
+    let protections = vec![Protection::Renewal(player, pair, Some(access))];
+    [
+        ("repeatable-refresh", RefreshTokens::new((player, refresh), 7, lifetimes, 16).into()),
+        ("repeatable-claim", ClaimGuest::new(guest, lifetimes, Some(access), 16).into()),
+        ("token-used", ChangeAccess { player, change: AccessChange::TokenUsed(access) }.into()),
+        ("adopt-renewal", AdoptArchived { results: Vec::new(), protections }.into()),
+        ("epoch-without-offers", BeginEpoch::new([3; 16], 16).into()),
+    ]
+}
+
+/// Returns an entry for each of those.
+pub(crate) fn handover_entries() -> Vec<(&'static str, Entry)> {
+    let to_named_entry = |(number, (name, command))| {
+        (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })
+    };
+    (1660..).zip(handovers()).map(to_named_entry).collect()
+}
+
+/// Returns an entry for every command of feature level 15.
 pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let to_named_entry = |(number, (name, command))| {
         (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })

@@ -34,7 +34,7 @@ pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
         ("spectate", Spectate { session: session.clone(), room: Some(room) }.into()),
         ("stop-spectating", Spectate { session, room: None }.into()),
         ("protect-guest", ProtectGuest { player: guest.id }.into()),
-        ("claim-guest", ClaimGuest { player: guest, lifetimes }.into()),
+        ("claim-guest", ClaimGuest::new(guest, lifetimes, None, 8).into()),
         ("erasure-begin", erasure(ErasureStep::Begin(ann))),
         ("erasure-deleted", erasure(ErasureStep::Deleted(ann))),
         ("erasure-remove-mentions", erasure(ErasureStep::RemoveMentions(ann, vec![vec![1, 2]]))),

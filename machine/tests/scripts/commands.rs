@@ -272,6 +272,7 @@ impl World {
             let change = match positional(args)? {
                 "unproven" => AccessChange::MarkUnproven,
                 "revoke" => AccessChange::RevokeUnproven,
+                "used" => AccessChange::TokenUsed(self.token(positional(args)?)?),
                 secret => AccessChange::AddSecret([number(secret)?; 32]),
             };
             return Ok(ChangeAccess { player, change }.into());
@@ -280,14 +281,18 @@ impl World {
             return Ok(ProtectGuest { player }.into());
         }
         if name == "claim" {
-            return Ok(ClaimGuest { player: self.external_player(short, short), lifetimes }.into());
+            let login =
+                args.take_key("login").map(|it| format!("{it:_<21}").parse()).transpose()?;
+            let guest = self.external_player(short, short);
+            return Ok(ClaimGuest::new(guest, lifetimes, login, self.machine.level()).into());
         }
         if name == "create-holder" {
             let guest = CreatePlayer { player, name: short.into() };
             return Ok(CreateGuestWithTokens { guest, lifetimes }.into());
         }
         let token = self.token(positional(args)?)?;
-        Ok(RefreshTokens { player, token, remaining_ms, lifetimes }.into())
+        Ok(RefreshTokens::new((player, token), remaining_ms, lifetimes, self.machine.level())
+            .into())
     }
 
     fn battle_command(

@@ -49,7 +49,7 @@ impl World {
                 let token = self.token(positional(args)?)?;
                 let found = args.take_key("found").unwrap_or(text);
                 let refresh =
-                    RefreshTokens { player, token, remaining_ms: 10_000, lifetimes: LIFETIMES };
+                    RefreshTokens::new((player, token), 10_000, LIFETIMES, self.machine.level());
                 let player = self.external_player(found, found);
                 RefreshExternalTokens { refresh, player }.into()
             }

@@ -356,3 +356,23 @@ async fn expired_guests_stay_locked_out_and_are_deleted_again() {
     server.restart().await;
     eventually("the second expiry", async || database.sql(rows), |count| count == "0").await;
 }
+
+#[tokio::test]
+async fn used_code_stays_used_if_the_database_loses_that() {
+    let database = Database::fresh().await;
+    let server = database.configure(Options::default()).start().await;
+    let (ann, email) = (guest(&server).await, "ann@game.example");
+    let bind = with_code(email, &code(&server, &database, email, &ann).await, &ann);
+    assert_eq!(post(&server, BIND, &bind).await.status, 200);
+    assert_eq!(
+        post(&server, SEND, &json!({"email": email, "purpose": "recover"})).await.status,
+        200
+    );
+    let is_new = |line: &str| line.contains(email) && !line.contains(&text(&bind["code"]));
+    let mail = eventually("the email", async || server.log().find(is_new), Option::is_some).await;
+    let body = json!({"email": email, "code": code_in(&mail.expect("the line was found"))});
+    assert_eq!(post(&server, "/api/v1/email/recover", &body).await.status, 200);
+
+    database.sql("update email_verification_codes set used_at = null");
+    assert_eq!(post(&server, "/api/v1/email/recover", &body).await.status, 400);
+}

@@ -13,9 +13,11 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::jwt::{SECRET, access};
 use crate::harness::ports::Port;
+use crate::harness::postgres::Database;
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 use crate::members::{run_cluster_command, wait_until_listening};
+use crate::operator::{console_get, console_token};
 use crate::reports::surrender;
 use crate::tokens::{GuestTokens, refresh, request_with_token, require_tokens, verify};
 
@@ -198,6 +200,53 @@ async fn tokens_renewed_after_the_backup_work_after_a_restore() {
     // A token that was already used at the time of the backup still counts as stolen.
     assert_eq!(refresh(&bob.refresh, &server).await.0, 401);
     assert_eq!(refresh(&third, &server).await.0, 401);
+}
+
+#[tokio::test]
+async fn restore_ends_the_console_tokens_and_login_links_that_may_be_revoked_or_used() {
+    const LOGIN: &str = "the-secret-of-the-studios-own-backend";
+    let options = || require_tokens(Server::with("EXTERNAL_LOGIN_SECRET", LOGIN));
+    let server = options().start().await;
+    let (_, console) = console_token(&server, &[]).await;
+    let login = request_with_token(LOGIN, &server, Method::POST, "/api/v1/external-login");
+    let login = login.json(&json!({"externalId": "ann"})).send().await.json();
+    let link = login["data"]["auth"]["refreshToken"].as_str().expect("a token");
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = temp_dir.path().join("one.backup");
+    success_output(&run_cli(&server, &["backup", "--to", path(&file)]).await);
+    let (_, renewed) = refresh(link, &server).await;
+    drop(server);
+
+    let mut server = restored(&file, 1, options()).await;
+    server.restart().await;
+    assert_eq!(console_get(&server, &console, "me").await.status, 401);
+    let (_, console) = console_token(&server, &[]).await;
+    assert_eq!(console_get(&server, &console, "me").await.status, 200);
+    assert_eq!(refresh(link, &server).await.0, 401);
+    assert_eq!(refresh(renewed["refreshToken"].as_str().expect("a token"), &server).await.0, 200);
+}
+
+#[tokio::test]
+async fn database_keeps_a_refresh_token_used_across_a_restore() {
+    let database = Database::fresh().await;
+    let options = || database.configure(require_tokens(Options::default()));
+    let server = options().start().await;
+    let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = temp_dir.path().join("one.backup");
+    success_output(&run_cli(&server, &["backup", "--to", path(&file)]).await);
+    let (_, received) = refresh(&ann.refresh, &server).await;
+    assert_eq!(verify(received["accessToken"].as_str().expect("a token"), &server).await, 200);
+    let (_, lost) = refresh(&bob.refresh, &server).await;
+    let sql =
+        format!("select count(*) from serverv2.requests where key like 'renewal {} %'", bob.id);
+    eventually("the copy", async || database.sql(&sql), |count| count == "1").await;
+    drop(server);
+
+    let mut server = restored(&file, 1, database.take_over(options())).await;
+    server.restart().await;
+    assert_eq!(refresh(&ann.refresh, &server).await.0, 401);
+    assert_eq!(refresh(&bob.refresh, &server).await, (200, lost));
 }
 
 #[tokio::test]

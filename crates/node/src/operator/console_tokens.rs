@@ -3,13 +3,15 @@
 //! Tokens are not stored. Their revocations are in the same replicated table as those of players' tokens, under hashed
 //! ids. Two *groups* of each token have such an id too: all tokens, and those of its user. Revoking a group moves the end
 //! of its entry. A token carries the ends that its groups had when it was issued, and is revoked once one of them differs.
+//!
+//! A restore may have lost any revocation, so a token is valid only in the epoch in which it was issued.
 
 use axum::extract::rejection::JsonRejection;
 use axum::routing::post;
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{LogTime, NanoId, TokenId};
+use serverv2_machine::{Epoch, LogTime, NanoId, TokenId};
 use serverv2_stores::credentials::{ConsoleToken, Role};
 use sha2::{Digest as _, Sha256};
 
@@ -53,7 +55,8 @@ fn group_ends(app: &App, user: &str) -> [Option<LogTime>; 2] {
 
 /// Returns a new token, and its expiry in seconds since the Unix epoch.
 pub(crate) fn issue(app: &App, role: Role, name: String, hours: u64) -> (String, u64) {
-    let mut token = ConsoleToken::new(role, name, wall_ms() / 1_000 + hours.min(HOURS_MAX) * 3_600);
+    let until_s = wall_ms() / 1_000 + hours.min(HOURS_MAX) * 3_600;
+    let mut token = ConsoleToken::new(role, name, until_s, app.cluster.id());
     token.after = group_ends(app, &token.name);
     (app.tokens.sign_console_token(&token), token.exp)
 }
@@ -64,7 +67,14 @@ pub(crate) fn verify(app: &App, text: &str) -> Option<ConsoleToken> {
     let mut ends = group_ends(app, &token.name).into_iter().zip(token.after);
     let is_revoked = ends.any(|(now, at_issue)| now.is_some() && now != at_issue)
         || revoked_until(app, token_id(&token)).is_some();
-    (!is_revoked).then_some(token)
+    (!is_revoked && is_of_this_epoch(app, &token)).then_some(token)
+}
+
+fn is_of_this_epoch(app: &App, token: &ConsoleToken) -> bool {
+    match token.cluster() {
+        None => app.cluster.read(|_, it| Epoch::load(it)?.previous).value.is_none(),
+        issuer => issuer == app.cluster.id(),
+    }
 }
 
 /// Revokes one token.

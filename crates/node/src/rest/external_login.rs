@@ -93,7 +93,10 @@ pub(super) async fn log_in(
         app.service.link(external_id, optional_text(&body, "guestToken")?).await.map_err(failed)?;
     guard::check_limit_and_ban(&app, id)?;
     let issued = app.service.log_in_linked(id, external_id, name).await.map_err(failed)?;
-    let (player_name, auth) = (&*issued.player.name, AuthResult::sign(&app, &issued));
+    // The refresh token may be in a link. After a restore, only a database knows whether that has been used.
+    let epoch = app.cluster.id().filter(|_| app.settings.database.target.is_none());
+    let auth = AuthResult::new(&app, &issued, app.tokens.sign_for_epoch(&issued, epoch));
+    let player_name = &*issued.player.name;
     Ok(Success::response(None, ExternalLogin { player_id: id.as_str(), player_name, auth }))
 }
 

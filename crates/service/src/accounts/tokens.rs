@@ -37,6 +37,11 @@ impl Service {
         key: Option<ScopedKey>,
     ) -> Result<Issued> {
         self.check_key(key.as_ref()).await?;
+        if self.may_be_forged(claims)
+            || claims.epoch.is_some_and(|it| Some(it) != self.cluster.id())
+        {
+            return Err(AccountError::RefreshTokenInvalid);
+        }
         let (&Claims { player, remaining_ms, .. }, keyed) = (claims, key.is_some());
         let (token, key) = match self.substitute(claims).await? {
             Some((token, key)) => (token, Some(key)),
@@ -52,7 +57,8 @@ impl Service {
             return Err(AccountError::RefreshTokenInvalid);
         }
         let lifetimes = self.settings.auth.lifetimes();
-        let refresh = RefreshTokens { player, token, remaining_ms, lifetimes };
+        let level = self.cluster.read(|machine, _| machine.level()).value;
+        let refresh = RefreshTokens::new((player, token), remaining_ms, lifetimes, level);
         let issued =
             self.accounts.refresh_tokens(refresh, key).await.map_err(|error| match error {
                 StoreError::Rejected(Rejection::TokenReused) => {

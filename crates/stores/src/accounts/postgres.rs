@@ -20,12 +20,14 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_config::addresses::postgres::PostgresTarget;
+use serverv2_machine::limits::CODE_TTL_MS;
 use serverv2_machine::{
-    Binding, Command, CreatePlayer, Email, IssueTokens, Issued, LinkPlayer, OpenExternalSession,
-    OpenSession, Player, PlayerId, ProtectGuest, RefreshExternalTokens, RefreshTokens, Rejection,
-    RenamePlayer, ScopedKey, TokenLifetimes, external_id,
+    Binding, Command, CreatePlayer, Email, IssueTokens, Issued, LinkPlayer, NanoId,
+    OpenExternalSession, OpenSession, Player, PlayerId, ProtectGuest, RefreshExternalTokens,
+    RefreshTokens, Rejection, RenamePlayer, RevokeToken, ScopedKey, TokenId, TokenLifetimes,
+    external_id,
 };
-use serverv2_raft::Cluster;
+use serverv2_raft::{Cluster, ProposeError};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
@@ -191,6 +193,25 @@ impl PostgresAccounts {
         unbound::correct(player, latest)
     }
 
+    /// Returns the id under which the cluster revokes a used code, because a failover may lose that it was used.
+    fn code_id(&self, SubmittedCode { email, purpose, code }: &SubmittedCode) -> TokenId {
+        TokenId(NanoId::from_entropy(&self.codes.hash(email, *purpose, code).0))
+    }
+
+    async fn check_unused(&self, code: &SubmittedCode) -> Result<(), StoreError> {
+        let id = self.code_id(code);
+        let is_used = self.cluster.read_linearizable(|it, records| it.is_revoked(records, id));
+        if is_used.await?.value { Err(Rejection::CodeInvalid.into()) } else { Ok(()) }
+    }
+
+    async fn record_use(&self, code: &SubmittedCode) -> Result<(), StoreError> {
+        let revoke = RevokeToken { token: self.code_id(code), remaining_ms: CODE_TTL_MS };
+        match self.cluster.propose(revoke, None).await {
+            Ok(_) | Err(ProposeError::Rejected(Rejection::RevocationsFull)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     /// Issues the first token pair to a client that has proved to be this player.
     async fn issue_tokens(
         &self,
@@ -332,6 +353,7 @@ impl Accounts for PostgresAccounts {
 
     fn check_code(&self, code: SubmittedCode) -> StoreFuture<'_, ()> {
         Box::pin(async move {
+            self.check_unused(&code).await?;
             self.query(|maybe_committed| {
                 codes::check(&self.database.pool, &self.codes, &code, maybe_committed)
             })
@@ -341,6 +363,7 @@ impl Accounts for PostgresAccounts {
 
     fn bind_email(&self, binding: EmailBinding) -> StoreFuture<'_, Issued> {
         Box::pin(async move {
+            self.check_unused(&binding.code).await?;
             let latest = self.binding(binding.player);
             let bind = |maybe_committed| {
                 codes::bind(&self.database.pool, &self.codes, &binding, latest, maybe_committed)
@@ -349,16 +372,19 @@ impl Accounts for PostgresAccounts {
             self.auth_cache.invalidate(player.id);
             let bound = Binding { at: unbound::bound_at(&player), is_undone: false };
             unbound::record(&self.cluster, player.id, bound).await?;
+            self.record_use(&binding.code).await?;
             self.issue_tokens(player, binding.lifetimes, None).await
         })
     }
 
     fn recover(&self, code: SubmittedCode, lifetimes: TokenLifetimes) -> StoreFuture<'_, Issued> {
         Box::pin(async move {
+            self.check_unused(&code).await?;
             let recover = |maybe_committed| {
                 codes::recover(&self.database.pool, &self.codes, &code, maybe_committed)
             };
             let player = self.query(recover).await?;
+            self.record_use(&code).await?;
             // This node may not have heard yet that the address is unbound or replaced.
             let id = player.id;
             let latest = self.cluster.read_linearizable(|_, it| Binding::of(it, id)).await?.value;

@@ -5,11 +5,13 @@
 //! tokens are not interchangeable. Other services may sign tokens with the same secret. If such a token has no id in
 //! this server's format, it is identified by a hash of its text, except in Redis.
 
+use std::num::ParseIntError;
 use std::sync::Arc;
 
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serverv2_config::Secret;
+use serverv2_config::{Secret, is_guessable};
 use serverv2_machine::{Issued, NanoId, Player, PlayerId, TokenId, TokenPair};
 use sha2::{Digest as _, Sha256};
 
@@ -27,7 +29,8 @@ const REFRESH: &str = "refresh";
 /// Keys for signing and verifying tokens.
 pub struct TokenKeys {
     signing: EncodingKey,
-    accepted: Vec<DecodingKey>,
+    /// Each key, and whether it is an earlier one that can be guessed.
+    accepted: Vec<(DecodingKey, bool)>,
     validation: Validation,
 }
 
@@ -53,6 +56,10 @@ pub struct Claims {
     pub registered: bool,
     /// The player's email address when the token was issued.
     pub email: Option<String>,
+    /// Whether it is signed with an earlier secret that can be guessed.
+    pub has_guessable_secret: bool,
+    /// The id of the cluster, if the token is valid only until that is restored.
+    pub epoch: Option<u128>,
 }
 
 /// A signed access token and refresh token.
@@ -81,6 +88,8 @@ struct RawClaims {
     #[serde(default)]
     is_registered: bool,
     email: Option<String>,
+    #[serde(default)]
+    cluster_epoch: Option<Epoch>,
 }
 
 #[derive(Serialize)]
@@ -104,6 +113,27 @@ struct RefreshClaims<'a> {
     jti: &'a str,
     iat: u64,
     exp: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster_epoch: Option<Epoch>,
+}
+
+/// The id of a cluster in a token. A restore or a recovery changes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+struct Epoch(u128);
+
+impl From<Epoch> for String {
+    fn from(Epoch(id): Epoch) -> Self {
+        format!("{id:x}")
+    }
+}
+
+impl TryFrom<String> for Epoch {
+    type Error = ParseIntError;
+
+    fn try_from(text: String) -> Result<Self, ParseIntError> {
+        u128::from_str_radix(&text, 16).map(Self)
+    }
 }
 
 impl TokenKeys {
@@ -120,15 +150,25 @@ impl TokenKeys {
         // audience, because this server is none (RFC 7519, section 4.1.3).
         validation.validate_exp = false;
         validation.required_spec_claims.clear();
+        let others = others.into_iter().map(|it| (key(it), is_guessable(it)));
         Self {
             signing: EncodingKey::from_secret(secret.reveal().as_bytes()).expect(NOT_EMPTY),
-            accepted: [secret].into_iter().chain(others).map(key).collect(),
+            accepted: [(key(secret), false)].into_iter().chain(others).collect(),
             validation,
         }
     }
 
     /// Signs a token pair issued by the state machine.
-    pub fn sign(&self, Issued { player, pair }: &Issued) -> SignedPair {
+    pub fn sign(&self, issued: &Issued) -> SignedPair {
+        self.sign_for_epoch(issued, None)
+    }
+
+    /// Like [`Self::sign`]. With the id of a cluster, the refresh token is valid only until that is restored.
+    pub fn sign_for_epoch(
+        &self,
+        Issued { player, pair }: &Issued,
+        epoch: Option<u128>,
+    ) -> SignedPair {
         let Player { id, email, .. } = player;
         let TokenPair { access, refresh, issued_s, access_expires_s, refresh_expires_s } = pair;
         SignedPair {
@@ -146,6 +186,7 @@ impl TokenKeys {
                 jti: refresh.as_str(),
                 iat: *issued_s,
                 exp: *refresh_expires_s,
+                cluster_epoch: epoch.map(Epoch),
             }),
         }
     }
@@ -161,11 +202,7 @@ impl TokenKeys {
     }
 
     fn read(&self, text: &str, now_ms: u64, kind: Option<&str>) -> Result<Claims, InvalidToken> {
-        if text.len() > TOKEN_LEN_MAX {
-            return Err(InvalidToken);
-        }
-        let decode_with = |key| decode::<RawClaims>(text, key, &self.validation).ok();
-        let read = self.accepted.iter().find_map(decode_with).ok_or(InvalidToken)?.claims;
+        let (read, has_guessable_secret) = self.verify::<RawClaims>(text)?;
         let ms = |seconds: f64| (seconds * 1_000.0) as u64;
         let (starts_ms, expires_ms) = (read.nbf.map_or(0, ms), ms(read.exp));
         if !(starts_ms..expires_ms).contains(&now_ms) || read.kind.as_deref() != kind {
@@ -181,7 +218,20 @@ impl TokenKeys {
             remaining_ms: expires_ms - now_ms,
             registered: read.is_registered,
             email: read.email,
+            has_guessable_secret,
+            epoch: read.cluster_epoch.map(|it| it.0),
         })
+    }
+
+    /// Returns the claims of a correctly signed token, and whether its secret is an earlier one that can be guessed.
+    fn verify<T: DeserializeOwned>(&self, text: &str) -> Result<(T, bool), InvalidToken> {
+        if text.len() > TOKEN_LEN_MAX {
+            return Err(InvalidToken);
+        }
+        let decode_with = |(key, is_guessable): &(DecodingKey, bool)| {
+            Some((decode::<T>(text, key, &self.validation).ok()?.claims, *is_guessable))
+        };
+        self.accepted.iter().find_map(decode_with).ok_or(InvalidToken)
     }
 
     fn sign_claims(&self, claims: &impl Serialize) -> String {

@@ -1,8 +1,8 @@
-//! Copies of the bans, blocks, logouts and protected guests, so that they outlive a restore or the loss of the cluster.
+//! Copies of the bans, blocks, logouts, renewals and protected guests, so that they outlive a restore or the loss of the cluster.
 //!
 //! Like links (`links.rs`), they are rows of `serverv2.requests`. `kind` has the version, and `at` the expiry. An erasure
 //! deletes the rows whose `player` names the player, except for bans. A row is kept while its protection is in force, and
-//! at least for as long as a result.
+//! at least for as long as a result. That of a renewal is kept no longer, because every login from a link has one.
 //!
 //! One more row has the version up to which the copies are *complete*. It is missing after an upgrade, and behind if a
 //! failover has lost rows. Its `player` repeats the version, except where 0.6.0 has written copies, which all expire.
@@ -21,7 +21,9 @@ use super::{lost, unbound};
 /// Returns the Unix time in milliseconds until which a protection is in force. Without an end, it is [`i64::MAX`].
 fn end_ms(protection: &Protection) -> i64 {
     let end = match protection {
-        Protection::Ban(_, None, _) | Protection::Block(_, _, false) => return 0,
+        Protection::Ban(_, None, _) | Protection::Block(_, _, false) | Protection::Renewal(..) => {
+            return 0;
+        }
         Protection::Ban(_, Some(ban), _) => ban.until,
         Protection::Logout(_, until) => Some(*until),
         _ => None,

@@ -1,11 +1,10 @@
 //! Console tokens. They are signed like player tokens, but are only valid for the console.
 
-use jsonwebtoken::decode;
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::nano_id;
 use serverv2_machine::LogTime;
 
-use super::{InvalidToken, TOKEN_LEN_MAX, TokenKeys};
+use super::{Epoch, InvalidToken, TokenKeys};
 
 /// The `type` claim of a console token, which no player token has.
 const CONSOLE: &str = "console";
@@ -37,13 +36,21 @@ pub struct ConsoleToken {
     /// Identifies the last revocations of all tokens and of this user's before this one was issued.
     #[serde(default)]
     pub after: [Option<LogTime>; 2],
+    /// The cluster that issued it. `None` in those of 0.7.0.
+    #[serde(default)]
+    epoch: Option<Epoch>,
 }
 
 impl ConsoleToken {
-    /// Creates claims that expire at `until_s`, in seconds since the Unix epoch.
-    pub fn new(role: Role, name: String, until_s: u64) -> Self {
-        let jti = nano_id().to_string();
-        Self { kind: CONSOLE.to_owned(), role, name, exp: until_s, jti, after: [None; 2] }
+    /// Creates claims for the cluster with this id that expire at `until_s`, in seconds since the Unix epoch.
+    pub fn new(role: Role, name: String, until_s: u64, cluster: Option<u128>) -> Self {
+        let (jti, epoch) = (nano_id().to_string(), cluster.map(Epoch));
+        Self { kind: CONSOLE.to_owned(), role, name, exp: until_s, jti, after: [None; 2], epoch }
+    }
+
+    /// Returns the id of the cluster that issued it.
+    pub fn cluster(&self) -> Option<u128> {
+        self.epoch.map(|it| it.0)
     }
 }
 
@@ -55,12 +62,10 @@ impl TokenKeys {
 
     /// Verifies a console token at `now_ms`, in milliseconds since the Unix epoch.
     pub fn console_token(&self, text: &str, now_ms: u64) -> Result<ConsoleToken, InvalidToken> {
-        if text.len() > TOKEN_LEN_MAX {
-            return Err(InvalidToken);
-        }
-        let decode_with = |key| decode::<ConsoleToken>(text, key, &self.validation).ok();
-        let token = self.accepted.iter().find_map(decode_with).ok_or(InvalidToken)?.claims;
-        let is_valid = token.kind == CONSOLE && token.exp.saturating_mul(1_000) > now_ms;
+        let (token, has_guessable_secret) = self.verify::<ConsoleToken>(text)?;
+        let is_valid = !has_guessable_secret
+            && token.kind == CONSOLE
+            && token.exp.saturating_mul(1_000) > now_ms;
         is_valid.then_some(token).ok_or(InvalidToken)
     }
 }
@@ -74,7 +79,7 @@ mod tests {
     #[test]
     fn console_token_expires_and_is_not_a_player_token() {
         let keys = TokenKeys::new(&Secret::new("one"), []);
-        let token = ConsoleToken::new(Role::Viewer, "ann".into(), 100);
+        let token = ConsoleToken::new(Role::Viewer, "ann".into(), 100, Some(7));
         let text = keys.sign_console_token(&token);
         assert_eq!(keys.console_token(&text, 99_999), Ok(token));
         assert_eq!(keys.console_token(&text, 100_000), Err(InvalidToken));
@@ -84,5 +89,17 @@ mod tests {
             TokenKeys::new(&Secret::new("two"), []).console_token(&text, 0),
             Err(InvalidToken)
         );
+    }
+
+    #[test]
+    fn guessable_previous_secret_opens_no_console() {
+        let token = ConsoleToken::new(Role::Operator, "ann".into(), 100, Some(7));
+        for (old, opens) in [("change-me-in-production", false), ("5d1c9f0e7b3a48c2a6e4f19b", true)]
+        {
+            let old = Secret::new(old);
+            let text = TokenKeys::new(&old, []).sign_console_token(&token);
+            let rotating = TokenKeys::new(&Secret::new("new"), [&old]);
+            assert_eq!(rotating.console_token(&text, 0).is_ok(), opens);
+        }
     }
 }
