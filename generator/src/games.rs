@@ -33,6 +33,12 @@ impl Draw<'_> {
         self.when(self.machine.has_named_games())?;
         let change = |_| {
             let game: GameId = id(self.or_wrong(self.of(GAMES), "none"));
+            if self.machine.level() >= SAFEGUARDS_LEVEL
+                && self.machine.rooms().next().is_none()
+                && self.below(20) == 0
+            {
+                return GameChange::MakeFirst(game);
+            }
             match self.below(6) {
                 0 => GameChange::Retire(game),
                 1 => GameChange::MakeDefault(game),

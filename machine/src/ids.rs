@@ -280,15 +280,24 @@ fn is_name_character(c: char) -> bool {
 }
 
 impl GameId {
-    /// Returns the game of the packs with this `id`. That can be any text, so one that is no game's id loses its other
-    /// characters and gets a hash.
+    /// Returns the game of the packs with this `id`, or the one that a request means by it. That can be any text. Blanks
+    /// around it do not count, and one that is no game's id loses its other characters and gets a hash.
     pub fn of_pack(id: &str) -> Self {
+        let id =
+            id.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{200b}' | '\u{feff}'));
         id.parse().unwrap_or_else(|InvalidId| {
             let words = id.split(|c| !is_name_character(c)).filter(|word| !word.is_empty());
             let kept = words.flat_map(|word| word.chars().chain(['-']));
             let kept: String = kept.take(GAME_ID_LEN_MAX - 8).collect();
             let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(id).into();
             Self(format!("{kept}{:08x}", u32::from_be_bytes([a, b, c, d])).into())
+        })
+    }
+
+    /// Returns whether this id ends like one that [`Self::of_pack`] has given a hash.
+    pub fn may_have_hash(&self) -> bool {
+        self.0.rsplit('-').next().is_some_and(|it| {
+            it.len() >= 8 && it.bytes().rev().take(8).all(|c| c.is_ascii_hexdigit())
         })
     }
 

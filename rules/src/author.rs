@@ -2,7 +2,7 @@
 //!
 //! [`test()`] plays random battles and shrinks the first one that fails. [`replay()`] steps through a recorded battle.
 //! [`check()`] replays recorded battles with new rules. [`create()`] writes a small starter game.
-//! [`trial()`] is the short test of a deployment.
+//! [`trial()`] runs the test for a few seconds, and decides whether a new pack may go live.
 
 mod check;
 mod coverage;
@@ -27,6 +27,7 @@ mod replay;
 mod restored;
 mod shrink;
 mod sources;
+mod spectators;
 mod stats;
 mod strict;
 mod template;
@@ -46,10 +47,11 @@ pub use random::{FAILED_BATTLE_FILE, TestOptions, TestResult, test};
 pub use recorded::save_recorded;
 pub use replay::{ReplayOptions, ReplayResult, replay};
 pub use sources::with_sources;
+pub use spectators::find_secret;
 pub(crate) use strict::check_step;
 pub use template::{CreateError, Template, create};
 pub(crate) use terminal::seat_numbers;
-pub use trial::{trial, trial_of_start};
+pub use trial::{Refusal, trial};
 pub use vendor::{Package, Packages, Packer};
 
 /// Maximum number of steps in a battle with up to two seats. The server ends a battle that exceeds it.

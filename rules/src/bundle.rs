@@ -104,6 +104,12 @@ impl Bundle {
         Self { look: Some(look.into()), ..self.with_hash("look", Sha256::new_with_prefix(look)) }
     }
 
+    /// Adds the id, in the same way. Games with the same rules otherwise share a bundle, which has only one of their ids.
+    pub fn with_own_id(self) -> Self {
+        let hash = Sha256::new_with_prefix(&self.id);
+        self.with_hash("id", hash)
+    }
+
     /// Adds the manifest's section `boardgame`, in the same way.
     pub fn with_boardgame(self, section: String) -> Self {
         let hash = Sha256::new_with_prefix(&section);

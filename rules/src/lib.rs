@@ -25,6 +25,7 @@ mod lazy_json;
 mod local_battle;
 mod memory;
 pub mod nodejs;
+mod ordered_json;
 mod patch;
 mod pool;
 mod process;
@@ -48,8 +49,9 @@ pub use call::{
 };
 pub use change::ViewChange;
 pub use interpreter::Limits;
-pub use lazy_json::{JsonParts, LazyJson};
+pub use lazy_json::{JsonParts, LazyJson, RESERVED_KEY};
 pub use local_battle::{LocalBattle, ReplayStop, StepRejection};
+pub use ordered_json::OrderedJson;
 pub use pool::Pool;
 pub use pool::registry::enforce_budget;
 pub use pool::round::{PendingCall, Round};

@@ -119,6 +119,28 @@ impl LocalBattle {
         Ok(true)
     }
 
+    /// Continues a battle whose rules replicate their state in another pool, as a failover does.
+    pub(crate) fn move_to(&mut self, pool: &Arc<Pool>) -> Result<(), RulesError> {
+        let last = self.last_moment();
+        let seed = input_seed(&self.seed, last.draw);
+        let context = Wanted {
+            seed: &seed,
+            now: last.at,
+            views: &[],
+            state: false,
+            check: false,
+            lazy: false,
+        };
+        let stored = self.battle_handle.compute(&RulesCommand::View, None, &[], &context)?;
+        let Some(stored) = stored.result else { return Ok(()) };
+        let mut battle_handle = pool.battle_handle().with_seats(self.record.players.len());
+        battle_handle.set_time_limit(self.battle_handle.time_limit());
+        battle_handle.set_state((stored.reply.get(), &stored.state), &context)?;
+        (self.pool, self.battle_handle) = (pool.clone(), battle_handle);
+        // The next step needs to know the choices.
+        self.battle_handle.execute(&RulesCommand::View, &context).map(drop)
+    }
+
     /// Replays a record as far as these rules allow.
     pub fn replay(
         pool: Arc<Pool>,
@@ -333,15 +355,6 @@ impl LocalBattle {
             rules.random_value(forms, draw, context)
         })
         .unwrap_or(Ok(None))
-    }
-
-    /// See [`BattleHandle::probe_validate`]. Optional forms are left out.
-    pub(crate) fn probe_validate(&mut self, seat: usize) -> Result<(), RulesError> {
-        let is_wanted = |offer: &&str| !is_optional(offer);
-        self.query_forms(seat, is_wanted, |rules, forms, context| {
-            rules.probe_validate(forms, None, context)
-        })
-        .unwrap_or(Ok(()))
     }
 
     /// Returns the CPU time that the battle's calls have taken.

@@ -10,7 +10,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use parking_lot::{FairMutex, Mutex};
-use serde_json::{Value as Json, json};
+use serde_json::json;
 use serverv2_platform::process::Memory;
 
 use self::line::{Backlog, Line};
@@ -18,6 +18,7 @@ use crate::budget::{self, Permit, SHORTAGE_PERIOD, Shortage};
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, RulesError};
 use crate::interpreter::Limits;
+use crate::ordered_json::OrderedJson;
 use crate::process::Process;
 use crate::record::RulesVersion;
 use crate::runner::{Launch, Runner};
@@ -68,6 +69,8 @@ pub(crate) struct WorkerSlot {
     kept_until: Mutex<Instant>,
     /// Whether the runner is closed to further battles.
     is_exclusive: AtomicBool,
+    /// Whether the runner is for [legacy](crate::BattleHandle::legacy) battles. The first call of any other freezes its built-ins.
+    is_legacy: OnceLock<bool>,
     /// Whether a call was interrupted, which may have left data outside its battle half changed, such as a cache.
     pub(crate) was_interrupted: AtomicBool,
     /// Battles released since the last call. The next call frees them.
@@ -91,8 +94,13 @@ impl WorkerSlots {
             .filter(|slot| !slot.is_closed() && !slot.was_interrupted.load(Ordering::Relaxed));
         let is_warm =
             |it: &&Arc<WorkerSlot>| !it.has_battles() && Instant::now() < *it.kept_until.lock();
-        let newest = reusable.clone().next_back();
-        let kept: Vec<_> = reusable.filter(is_warm).take(WARM_MAX).chain(newest).cloned().collect();
+        let newest = [false, true].map(|kind| reusable.clone().rfind(|it| it.suits(kind)));
+        let kept: Vec<_> = reusable
+            .filter(is_warm)
+            .take(WARM_MAX)
+            .chain(newest.into_iter().flatten())
+            .cloned()
+            .collect();
         self.active
             .retain(|slot| slot.has_battles() || kept.iter().any(|it| Arc::ptr_eq(it, slot)));
     }
@@ -106,7 +114,7 @@ pub struct Pool {
     version: OnceLock<RulesVersion>,
     limits: Limits,
     info: BundleInfo,
-    rule_sets: Vec<Json>,
+    rule_sets: Vec<OrderedJson>,
     /// Never held while waiting for a process.
     slots: Mutex<WorkerSlots>,
     /// Held while a shared runner starts, so that battles that find no room wait for the same one.
@@ -115,6 +123,8 @@ pub struct Pool {
     time_slice: Mutex<Duration>,
     lowest_save_cost: Mutex<Option<Duration>>,
     deadline: OnceLock<Instant>,
+    /// The secret for which no spectator gets a view, if any. It is decided when the first view is needed.
+    pub(crate) spectator_secret: OnceLock<Option<String>>,
     /// The time at which a runner was last ended for its memory.
     killed_at: Mutex<Option<Instant>>,
     pub(crate) usage: Arc<Mutex<PackUsage>>,
@@ -136,12 +146,12 @@ impl Pool {
         launch: Launch,
         bundle: Arc<Bundle>,
         limits: Limits,
-        mut rule_sets: Vec<Json>,
+        mut rule_sets: Vec<OrderedJson>,
     ) -> Result<Arc<Self>, RulesError> {
         if rule_sets.is_empty() {
             let mut rule_set = json!({"id": "casual_standard_ruleset", "settings": {}});
             bundle.seats.iter().for_each(|seats| rule_set["seats"] = json!(seats));
-            rule_sets.push(rule_set);
+            rule_sets.push(OrderedJson::of(&rule_set));
         }
         // Rules that do not load count as broken.
         let start = || start_runner(Permit::regardless(), &launch, &bundle, limits);
@@ -167,6 +177,7 @@ impl Pool {
             time_slice: Mutex::new(TIME_SLICE),
             lowest_save_cost: Mutex::default(),
             deadline: OnceLock::new(),
+            spectator_secret: OnceLock::new(),
             killed_at: Mutex::default(),
         });
         registry::register(&pool);
@@ -219,7 +230,7 @@ impl Pool {
     }
 
     /// The rule sets that author tools play. Never empty; the default one is first.
-    pub fn rule_sets(&self) -> &[Json] {
+    pub fn rule_sets(&self) -> &[OrderedJson] {
         &self.rule_sets
     }
 
@@ -261,28 +272,35 @@ impl Pool {
     }
 
     /// Reserves room for one battle in a shared runner.
-    pub(crate) fn acquire(&self) -> Result<Arc<WorkerSlot>, NoRunner> {
-        if let Some(slot) = self.acquire_running() {
+    pub(crate) fn acquire(&self, is_legacy: bool) -> Result<Arc<WorkerSlot>, NoRunner> {
+        if let Some(slot) = self.acquire_running(is_legacy) {
             return Ok(slot);
         }
         let _starting = self.starting.lock();
-        self.acquire_running().map_or_else(|| self.acquire_fresh(false), Ok)
+        self.acquire_running(is_legacy).map_or_else(|| self.acquire_fresh(false, is_legacy), Ok)
     }
 
     /// Reserves a fresh runner for a single battle.
-    pub(crate) fn acquire_exclusive(&self) -> Result<Arc<WorkerSlot>, NoRunner> {
-        self.acquire_fresh(true)
+    pub(crate) fn acquire_exclusive(&self, is_legacy: bool) -> Result<Arc<WorkerSlot>, NoRunner> {
+        self.acquire_fresh(true, is_legacy)
     }
 
-    fn acquire_running(&self) -> Option<Arc<WorkerSlot>> {
+    fn acquire_running(&self, is_legacy: bool) -> Option<Arc<WorkerSlot>> {
         let mut slots = self.slots.lock();
         // Only runners with room are checked, because each check is a system call.
         slots.active.retain(|slot| slot.free_capacity() == 0 || !slot.is_gone());
         slots.remove_idle();
-        let with_room = slots.active.iter().filter(|slot| slot.free_capacity() > 0);
+        let with_room =
+            slots.active.iter().filter(|slot| slot.suits(is_legacy) && slot.free_capacity() > 0);
         let slot = with_room.min_by_key(|slot| slot.free_capacity())?.clone();
+        slot.is_legacy.get_or_init(|| is_legacy);
         slot.battles.fetch_add(1, Ordering::Relaxed);
-        let free_capacity: usize = slots.active.iter().map(|slot| slot.free_capacity()).sum();
+        let free_capacity: usize = slots
+            .active
+            .iter()
+            .filter(|slot| slot.suits(is_legacy))
+            .map(|slot| slot.free_capacity())
+            .sum();
         if free_capacity < SPARE_BELOW
             && slots.spare.is_none()
             && !self.is_held_back()
@@ -312,7 +330,11 @@ impl Pool {
         })
     }
 
-    fn acquire_fresh(&self, is_exclusive: bool) -> Result<Arc<WorkerSlot>, NoRunner> {
+    fn acquire_fresh(
+        &self,
+        is_exclusive: bool,
+        is_legacy: bool,
+    ) -> Result<Arc<WorkerSlot>, NoRunner> {
         let spare = self.slots.lock().spare.take();
         let runner = match spare.and_then(|spare| spare.join().ok()?.ok()) {
             Some(runner) => runner,
@@ -325,6 +347,7 @@ impl Pool {
         };
         let slot = WorkerSlot::new(runner, &self.bundle);
         slot.is_exclusive.store(is_exclusive, Ordering::Relaxed);
+        slot.is_legacy.get_or_init(|| is_legacy);
         slot.battles.store(1, Ordering::Relaxed);
         self.slots.lock().active.push(slot.clone());
         Ok(slot)
@@ -387,6 +410,7 @@ impl WorkerSlot {
             backlog: Backlog::default(),
             battles: AtomicUsize::new(0),
             is_exclusive: AtomicBool::new(false),
+            is_legacy: OnceLock::new(),
             was_interrupted: AtomicBool::new(false),
             dropped: Mutex::default(),
         })
@@ -403,6 +427,10 @@ impl WorkerSlot {
 
     fn is_exclusive(&self) -> bool {
         self.is_exclusive.load(Ordering::Relaxed)
+    }
+
+    fn suits(&self, is_legacy: bool) -> bool {
+        self.is_legacy.get().is_none_or(|it| *it == is_legacy)
     }
 
     fn is_closed(&self) -> bool {

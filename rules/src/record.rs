@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::bundle::Bundle;
+use crate::ordered_json::OrderedJson;
 use crate::rng::{BattleSeed, Generator};
 
 /// Version of the record format. It differs from format 1 only in the battle's random generator.
@@ -23,7 +24,7 @@ pub struct Record {
     pub players: Vec<Player>,
     /// The rule set, as passed to the rules. Older files have none, and are replayed with the default one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rule_set: Option<Json>,
+    pub rule_set: Option<OrderedJson>,
     /// The time and RNG draw of the start.
     pub start: StepTime,
     /// The steps, in order.

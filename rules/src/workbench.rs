@@ -35,6 +35,7 @@ use crate::author::{BattleFile, check_starts};
 use crate::bundle::{Bundle, SeatCounts};
 use crate::call::RulesError;
 use crate::interpreter::Limits;
+use crate::ordered_json::OrderedJson;
 use crate::pool::Pool;
 use crate::record::RulesVersion;
 use crate::runner::Launch;
@@ -46,7 +47,7 @@ const LOAD_TIME_LIMIT: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy)]
 pub struct PackHooks {
     /// Reads a bundle's rule sets for [`Pool::with_rule_sets`]. The first one is played.
-    pub rule_sets: fn(&Bundle) -> Vec<Json>,
+    pub rule_sets: fn(&Bundle) -> Vec<OrderedJson>,
     /// Fails if a server would refuse rules that have loaded.
     pub check: fn(&Arc<Pool>) -> Result<(), RulesError>,
 }

@@ -140,8 +140,12 @@ fn distinct_teams_are_paired_first_in_each_accepting_rule_set() {
     );
     let sets =
         [3, 2, 0].map(|most| json!({"id": format!("up_to_{most}"), "settings": {"most": most}}));
-    let pool =
-        Pool::with_rule_sets(Launch::Thread, bundle(&rules), Limits::default(), sets.to_vec());
+    let pool = Pool::with_rule_sets(
+        Launch::Thread,
+        bundle(&rules),
+        Limits::default(),
+        sets.iter().map(serverv2_rules::OrderedJson::of).collect(),
+    );
     let out = assert_passes(&pool.unwrap(), 4);
     for gap in
         ["only 4 battles", "only 4 of 13 pairings", "no team for up_to_0", "checkTeam() rejects 4"]

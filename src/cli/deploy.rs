@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use serverv2_battle::engines::pack_dirs;
+use serverv2_battle::engines::{STARTER, pack_dirs};
+use serverv2_machine::GameId;
 use serverv2_node::deploy::Request;
 
 use self::link::{Exit, Failure, Link};
@@ -22,8 +23,6 @@ const DEFAULT: &str = "DEFAULT";
 const RETIRE: &str = "RETIRE";
 const ROLLBACK: &str = "ROLLBACK";
 const ALL: &str = "ALL";
-/// The game of a cluster that has started without a pack.
-const STARTER: &str = "starter";
 
 /// Returns the `deploy` command.
 pub(super) fn command() -> Command {
@@ -97,20 +96,10 @@ async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
         }
         return plan.finish(link, flags, 0).await;
     }
-    let is_change = |it: &&Source| plan.activate(it.game.clone(), it.pack.clone());
-    let changed: Vec<_> = sources.iter().filter(is_change).collect();
-    if let Some(game) = flags.get_one::<String>(DEFAULT) {
-        plan.make_default(game)?;
-    } else if let Some(first) = changed.first()
-        && has_only_placeholder(&plan)
-        && sources.iter().all(|it| it.game.as_str() != STARTER)
-    {
-        plan.make_default(first.game.as_str())?;
-        plan.retire(STARTER)?;
+    let changed = add_changes(&mut plan, flags, &sources)?;
+    if plan.cluster.refuses_site && sources.iter().any(Source::has_site) {
+        link.warn("the site is not served until the nodes have CONSOLE_BIND, or CONSOLE=false");
     }
-    retire(&mut plan, flags, &sources)?;
-    check_site(link, &plan, &sources)?;
-
     let (mut uploads, mut stored) = (Vec::new(), Vec::new());
     for source in &sources {
         match source.prepare(link).await? {
@@ -118,9 +107,13 @@ async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
             None => stored.extend(changed.iter().find(|it| it.game == source.game).copied()),
         }
     }
-    let (bytes, loadable) = match plan::is_dry_run(flags) {
-        true => (uploads.iter().map(|(_, bytes)| bytes).sum(), stored),
-        false => (packs::upload_all(link, uploads).await?, changed),
+    let (bytes, loadable) = if plan::is_dry_run(flags) {
+        (uploads.iter().map(|(_, bytes)| bytes).sum(), stored)
+    } else {
+        let bytes = packs::upload_all(link, uploads).await?;
+        // Another command may have changed the games meanwhile.
+        plan = Plan::new(link).await?;
+        (bytes, add_changes(&mut plan, flags, &sources)?)
     };
     for source in loadable {
         link.call::<()>(Request::Load(source.pack.clone())).await?;
@@ -128,13 +121,36 @@ async fn deploy(link: &Link<'_>, flags: &ArgMatches) -> Result<(), Failure> {
     plan.finish(link, flags, bytes).await
 }
 
+/// Plans the deployment, and returns the packs that are not active yet.
+fn add_changes<'a>(
+    plan: &mut Plan,
+    flags: &ArgMatches,
+    sources: &'a [Source],
+) -> Result<Vec<&'a Source>, Failure> {
+    let is_change = |it: &&Source| plan.activate(it.game.clone(), it.pack.clone());
+    let changed: Vec<_> = sources.iter().filter(is_change).collect();
+    if let Some(game) = flags.get_one::<String>(DEFAULT) {
+        plan.make_default(game)?;
+    } else if let Some(first) = changed.first()
+        && has_only_placeholder(plan)
+        && sources.iter().all(|it| it.game.as_str() != STARTER)
+    {
+        plan.make_default(first.game.as_str())?;
+        plan.retire(STARTER)?;
+    }
+    retire(plan, flags, sources)?;
+    check_site(plan, sources)?;
+    Ok(changed)
+}
+
 /// Adds the retirements that the flags ask for.
 fn retire(plan: &mut Plan, flags: &ArgMatches, sources: &[Source]) -> Result<(), Failure> {
     for name in flags.get_many::<String>(RETIRE).into_iter().flatten() {
-        if sources.iter().any(|it| it.game.as_str() == name) {
+        let id = GameId::of_pack(name);
+        if sources.iter().any(|it| it.game == id) {
             return Err(Exit::Usage.because(format!("{name} would be both deployed and retired")));
         }
-        let is_default = plan.offered().any(|it| it.is_default && it.id.as_str() == name);
+        let is_default = plan.offered().any(|it| it.is_default && it.id == id);
         if let Some(first) = sources.first().filter(|_| is_default && !flags.contains_id(DEFAULT)) {
             plan.make_default(first.game.as_str())?;
         }
@@ -144,7 +160,7 @@ fn retire(plan: &mut Plan, flags: &ArgMatches, sources: &[Source]) -> Result<(),
 }
 
 /// Fails if a site would be deployed, and another be served.
-fn check_site(link: &Link<'_>, plan: &Plan, sources: &[Source]) -> Result<(), Failure> {
+fn check_site(plan: &Plan, sources: &[Source]) -> Result<(), Failure> {
     let deployed = sources.iter().filter(|it| it.has_site()).map(|it| &it.game);
     if deployed.clone().next().is_none() {
         return Ok(());
@@ -156,9 +172,6 @@ fn check_site(link: &Link<'_>, plan: &Plan, sources: &[Source]) -> Result<(), Fa
              --retire {one}; otherwise build one of them with --no-site"
         );
         return Err(Exit::Refused.because(text));
-    }
-    if plan.cluster.refuses_site {
-        link.warn("the site is not served until the nodes have CONSOLE_BIND, or CONSOLE=false");
     }
     Ok(())
 }

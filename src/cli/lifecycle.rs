@@ -102,10 +102,13 @@ async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError
 async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let request = FindPackRequest { name: flags.get_one(PACK).cloned().unwrap_or_default() };
     let mut node = target.node().await?;
-    let FoundPack { game, pack, dir } =
+    let FoundPack { game, pack, dir, warnings } =
         node.request(Method::POST, "/v1/packs/find", &request, target.timeout).await?;
     let (link, failed) =
         (Link::local(target, flags), |it: Failure| ControlError::Failed(it.message));
+    for warning in &warnings {
+        link.warn(warning);
+    }
     if let Some(dir) = dir {
         upload_found(&link, &dir, &pack).await.map_err(failed)?;
     }

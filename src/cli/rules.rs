@@ -170,7 +170,7 @@ fn path<'a>(flags: &'a ArgMatches, name: &str) -> &'a Path {
 
 /// Loads the rules in the given directory.
 fn load(dir: &Path) -> Result<Arc<Pool>, RulesCommandError> {
-    let bundle = match pack::check_complete(dir).and_then(|()| pack::read(dir)) {
+    let bundle = match pack::read(dir) {
         Ok(Some(bundle)) => author::with_sources(&bundle, dir),
         Ok(None) => {
             let file = dir.join("pack.json");
@@ -183,7 +183,6 @@ fn load(dir: &Path) -> Result<Arc<Pool>, RulesCommandError> {
             return Err(RulesCommandError::BadInput(format!("{}/{error}", dir.display())));
         }
     };
-    pack::left_out(dir).iter().for_each(|line| print_error(&format!("warning: {line}")));
     start_pool(&bundle)
 }
 
@@ -236,6 +235,8 @@ fn create(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
 fn test(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
     let number = |name| flags.get_one::<u64>(name).copied();
     let dir = path(flags, DIR);
+    pack::check_complete(dir)
+        .map_err(|error| RulesCommandError::BadInput(format!("{}/{error}", dir.display())))?;
     let pool = load(dir)?;
     let other_engine = flags.get_flag(COMPARE).then(|| in_other_engine(&pool)).transpose()?;
     let options = TestOptions {

@@ -164,7 +164,7 @@ test('without a binary, the command says what to do on each platform', async () 
   }
 })
 
-test('node_modules is left out of a pack whose assets are its whole directory', async () => {
+test('node_modules is no part of the assets of a pack', async () => {
   const dir = writeFiles({
     'pack.json': JSON.stringify({ id: 'game', rules: 'rules.js', look: 'look.js', assets: '.' }),
     'rules.js': read(pathOf('examples/harbour/rules.js')),
@@ -172,7 +172,7 @@ test('node_modules is left out of a pack whose assets are its whole directory', 
     'node_modules/cards/back.svg': '<svg/>',
     'node_modules/cards/index.js': '',
   })
-  const { stderr } = await serverv2('rules', 'test', dir, '--battles', '1')
+  const { stderr } = await serverv2('rules', 'test', dir, '--battles', '1').then(assert.fail, error => error)
   assert.match(stderr, /"node_modules" is left out/)
   assert.doesNotMatch(stderr, /node_modules\//)
 })

@@ -137,7 +137,11 @@ pub trait BattleEngine: Send + Sync {
     fn team_format(&self) -> TeamFormat<'_>;
 
     /// Validates a team with the scripted rules, which get this rule set. Blocks until they reply.
-    fn check_scripted_team(&self, _team: &Json, _rule_set: &Json) -> Result<(), TeamRejection> {
+    fn check_scripted_team(
+        &self,
+        _team: &Json,
+        _rule_set: &serverv2_rules::OrderedJson,
+    ) -> Result<(), TeamRejection> {
         Ok(())
     }
 

@@ -13,11 +13,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
-use serverv2_machine::PackRef;
 use serverv2_machine::limits::PACKS_PER_NODE_MAX;
+use serverv2_machine::{GameId, PackRef};
 use serverv2_rules::{Bundle, QUICKJS, RulesError, nodejs};
 use tracing::{info, warn};
 
+pub use self::games::STARTER;
 use self::scripted::LoadedRules;
 use super::arcadia::pack::Pack;
 use super::builtin::BuiltinEngine;
@@ -50,6 +51,8 @@ pub struct Engines {
     packs: Vec<PackRef>,
     /// Id and reference of each local pack.
     ids: NamedPacks,
+    /// Whether the author is editing the packs.
+    is_editing: bool,
 }
 
 /// Pairs of pack id and pack reference.
@@ -101,12 +104,8 @@ impl Engines {
         Self::load_with(packs_dir, false)
     }
 
-    /// Like `load`. If `skip_broken_rules` is set, scripted rules that fail to load are skipped, because their author
-    /// is still editing them.
-    pub fn load_with(
-        packs_dir: Option<&Path>,
-        skip_broken_rules: bool,
-    ) -> Result<Self, EnginesError> {
+    /// Like `load`. While their author `is_editing` them, scripted rules that fail to load are skipped.
+    pub fn load_with(packs_dir: Option<&Path>, is_editing: bool) -> Result<Self, EnginesError> {
         let mut packs = Vec::new();
         if let Some(dir) = packs_dir {
             for pack in pack_dirs(dir)? {
@@ -136,6 +135,7 @@ impl Engines {
             failures_dir: Arc::default(),
             packs: Vec::new(),
             ids: Vec::new(),
+            is_editing,
         };
         let mut by_pack: BTreeMap<PackRef, Arc<dyn BattleEngine>> = BTreeMap::new();
         let mut known = Vec::new();
@@ -148,7 +148,7 @@ impl Engines {
                         engines.load_rules(&bundle).map_err(|error| to_pack_error(&error, &bundle));
                     let reference = match loaded {
                         Ok(reference) => reference,
-                        Err(error) if skip_broken_rules => {
+                        Err(error) if is_editing => {
                             warn!(%error, "skipping rules until they are fixed");
                             continue;
                         }
@@ -255,7 +255,11 @@ impl Engines {
         let matches_prefix = |pack: &&PackRef| {
             name.len() >= DIGEST_DIGITS_MIN && pack.digest.to_string().starts_with(name)
         };
-        let named = self.ids.iter().filter(|(id, _)| id == name).map(|(_, pack)| pack);
+        let named = self
+            .ids
+            .iter()
+            .filter(|(id, _)| GameId::of_pack(id) == GameId::of_pack(name))
+            .map(|(_, pack)| pack);
         let all = self.ids.iter().map(|(_, pack)| pack).chain(self.by_pack.keys());
         let found: BTreeSet<&PackRef> = named.chain(all.filter(matches_prefix)).collect();
         let mut found = found.into_iter();

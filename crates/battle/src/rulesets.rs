@@ -16,16 +16,17 @@ pub(crate) mod team;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
+use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
 use serverv2_machine::{
     BattleVersion, Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId, Seat,
     SeatRange, Seating,
 };
-use serverv2_rules::Bundle;
+use serverv2_rules::{Bundle, OrderedJson};
 
 pub use self::clocks::TURN_S_MAX;
 pub use self::dir::{RULE_SETS_MAX, RuleSetFiles, paths, read};
-use self::settings::RuleSetSettings;
+use self::settings::{ChosenSettings, RuleSetSettings};
 use self::team::TeamRules;
 use super::clocks::ClockRules;
 use super::manifest::PackError;
@@ -139,17 +140,22 @@ impl RuleSet {
     }
 
     /// Returns the schema of each option that a host may set, by name.
-    pub fn options(&self) -> &Map<String, Json> {
-        &self.options.0
+    pub fn options(&self) -> Map<String, Json> {
+        self.options.0.iter().map(|(name, schema)| (name.clone(), json!(schema))).collect()
+    }
+
+    /// Like [`Self::options`], in the order of the file.
+    pub fn options_for_clients(&self) -> OrderedJson {
+        OrderedJson::of(&self.options.0)
     }
 
     /// Returns what scripted rules receive in a battle from a queue.
-    pub fn for_rules(&self) -> Json {
+    pub fn for_rules(&self) -> OrderedJson {
         self.for_rules_with(None)
     }
 
     /// Like [`Self::for_rules`], once with the lowest and once with the highest value of each option that has one.
-    pub(crate) fn with_extreme_options(&self) -> Vec<Json> {
+    pub(crate) fn with_extreme_options(&self) -> Vec<OrderedJson> {
         let extreme = |is_high: bool| {
             let value = |schema: &Json| match (&schema["enum"], schema["type"] == "boolean") {
                 (Json::Array(all), _) => if is_high { all.last() } else { all.first() }.cloned(),
@@ -159,31 +165,35 @@ impl RuleSet {
             };
             let values = self
                 .options()
-                .iter()
-                .filter_map(|(name, schema)| Some((name.clone(), value(schema)?)));
+                .into_iter()
+                .filter_map(|(name, schema)| Some((name, value(&schema)?)));
             self.for_rules_with(Some(&values.collect::<Json>().to_string()))
         };
         [false, true].map(extreme).into_iter().filter(|it| *it != self.for_rules()).collect()
     }
 
     /// Returns what scripted rules receive: the id, the settings with a host's options, and the seats.
-    pub fn for_rules_with(&self, options: Option<&str>) -> Json {
-        let mut settings = self.settings.0.clone();
-        settings.extend(
-            options.and_then(|it| serde_json::from_str::<Map<_, _>>(it).ok()).unwrap_or_default(),
-        );
-        let mut value = json!({"id": self.id(), "settings": settings});
+    pub fn for_rules_with(&self, options: Option<&str>) -> OrderedJson {
+        #[derive(Serialize)]
+        struct ForRules<'a> {
+            id: &'a str,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            seats: Option<Json>,
+            settings: ChosenSettings<'a>,
+            #[serde(skip_serializing_if = "Vec::is_empty")]
+            sides: Vec<Json>,
+        }
+        let chosen = options.and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default();
         let Seating { range, sides, .. } = self.seating();
-        if self.declares_seats {
-            value["seats"] = json!({"min": range.min(), "max": range.max()});
-        }
-        if !sides.0.is_empty() {
-            let numbers = |side: &Vec<Seat>| -> Json {
-                side.iter().map(|seat| seat.index()).filter(|it| *it < range.max()).collect()
-            };
-            value["sides"] = sides.0.iter().map(numbers).collect();
-        }
-        value
+        let numbers = |side: &Vec<Seat>| -> Json {
+            side.iter().map(|seat| seat.index()).filter(|it| *it < range.max()).collect()
+        };
+        OrderedJson::of(&ForRules {
+            id: self.id(),
+            seats: self.declares_seats.then(|| json!({"min": range.min(), "max": range.max()})),
+            settings: ChosenSettings(&self.settings, chosen),
+            sides: sides.0.iter().map(numbers).collect(),
+        })
     }
 
     /// Whether its file has a `[team]` table.

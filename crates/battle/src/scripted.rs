@@ -11,6 +11,7 @@ mod call_log;
 pub mod matches;
 pub mod pack;
 
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -19,7 +20,8 @@ use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
 use serverv2_machine::{BattleSetup, Digest, PackRef};
 use serverv2_rules::{
-    Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply, author,
+    Bundle, Launch, Limits, OrderedJson, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
+    author,
 };
 
 use self::battle::ScriptedBattle;
@@ -54,6 +56,8 @@ pub struct ScriptedEngine {
     reference: PackRef,
     rule_sets: RuleSets,
     samples: SampleFormat,
+    /// The result of the trial.
+    verdict: OnceLock<Result<Vec<String>, author::Refusal>>,
 }
 
 impl ScriptedEngine {
@@ -65,14 +69,15 @@ impl ScriptedEngine {
             tracing::warn!(%reference, %error, "cannot parse the rule sets; using the built-in ones");
             RuleSets::default()
         });
-        let pool = Pool::new(launch(), bundle, Limits::default())?;
+        let played = self::rule_sets(&bundle);
+        let pool = Pool::with_rule_sets(launch(), bundle, Limits::default(), played)?;
         for warning in &pool.info().warnings {
             tracing::warn!(%reference, warning, "the rules probably contain a mistake");
         }
         RulesLog::of(pool.bundle()).console(&pool.info().log);
         check_rule_sets(&pool, &rule_sets)?;
         let samples = SampleFormat::classify(&pool.info().teams);
-        Ok(Self { pool, reference, rule_sets, samples })
+        Ok(Self { pool, reference, rule_sets, samples, verdict: OnceLock::new() })
     }
 
     /// Returns the pack reference to which this engine's battles are pinned.
@@ -97,23 +102,21 @@ impl ScriptedEngine {
         if refusals.is_empty() { Ok(()) } else { Err(RulesError::thrown(refusals.join("; "))) }
     }
 
-    /// Runs the [trial](author::trial) of new rules, in a process of its own. Blocks.
-    pub fn trial(&self) -> Result<(), RulesError> {
-        author::trial(&self.trial_pool()?)
-    }
-
-    /// Like [`Self::trial`], but only starts a battle, and only if its state is replicated.
-    pub fn trial_of_start(&self) -> Result<(), RulesError> {
-        if self.info().replicates_state {
-            author::trial_of_start(&self.trial_pool()?)
-        } else {
-            Ok(())
+    /// Runs the [trial](author::trial) of the pack, in a process of its own, unless it has had one. Blocks.
+    pub fn trial(&self, dir: Option<&Path>) -> Result<Vec<String>, author::Refusal> {
+        if let Some(verdict) = self.verdict.get() {
+            return verdict.clone();
         }
-    }
-
-    fn trial_pool(&self) -> Result<Arc<Pool>, RulesError> {
-        let (bundle, rule_sets) = (self.bundle().clone(), rule_sets(self.bundle()));
-        Pool::with_rule_sets(launch(), bundle, Limits::default(), rule_sets)
+        let bundle = dir
+            .map_or_else(|| self.bundle().clone(), |dir| author::with_sources(self.bundle(), dir));
+        let rule_sets = rule_sets(&bundle);
+        let pool = Pool::with_rule_sets(launch(), bundle, Limits::default(), rule_sets).map_err(
+            |error| author::Refusal {
+                text: describe_error(&error, self.bundle()),
+                is_unrated: false,
+            },
+        )?;
+        self.verdict.get_or_init(|| author::trial(&pool, dir)).clone()
     }
 
     /// Counts a battle that has ended because these rules failed.
@@ -156,7 +159,7 @@ fn refusal_of_options(
     rule_set: &RuleSet,
     values: &Json,
 ) -> Result<Option<String>, RulesError> {
-    let command = RulesCommand::Options { form: &rule_set.options().clone().into(), values };
+    let command = RulesCommand::Options { form: &rule_set.options().into(), values };
     let refusal = execute_alone(pool, &command)?.refused;
     Ok(refusal.map(|text| text.replacen("The choice ", "The options ", 1)))
 }
@@ -184,7 +187,7 @@ pub fn reference(bundle: &Bundle) -> PackRef {
 
 /// Returns a bundle's rule sets in the form passed to its rules, the default one first. Those with options follow
 /// again with extreme values.
-pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
+pub fn rule_sets(bundle: &Bundle) -> Vec<OrderedJson> {
     let all = RuleSets::from_stored(bundle).unwrap_or_default();
     let default = all.get_or_default(None);
     let others = all.iter().filter(|other| other.id() != default.id());
@@ -207,7 +210,11 @@ impl BattleEngine for ScriptedEngine {
         TeamFormat::Scripted { has_battle_wire, samples: self.samples }
     }
 
-    fn check_scripted_team(&self, team: &Json, rule_set: &Json) -> Result<(), TeamRejection> {
+    fn check_scripted_team(
+        &self,
+        team: &Json,
+        rule_set: &OrderedJson,
+    ) -> Result<(), TeamRejection> {
         if self.is_teamless() {
             return Ok(());
         }

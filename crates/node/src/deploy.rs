@@ -20,7 +20,7 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use serverv2_battle::engines::lacks_engine;
-use serverv2_machine::{GameChange, PackRef, Rejection, ReportsView, ResultsView};
+use serverv2_machine::{GameChange, PackRef, Rejection};
 use serverv2_raft::{ProposeError, UpgradeError};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
@@ -31,7 +31,7 @@ use crate::app::{App, Operator};
 use crate::operator::OperatorError;
 pub use crate::packs::receive::{Gaps, Round, StorePackError, Survey};
 pub use crate::packs::upload::{PackStore, Upload};
-use crate::packs::{games, receive};
+use crate::packs::{first, games, receive};
 
 /// Maximum size of a request, which nginx accepts by default.
 const REQUEST_BYTES_MAX: usize = 1024 * 1024;
@@ -80,8 +80,12 @@ pub(crate) async fn answer(
             encode(&())
         }
         Request::Switch(changes) => {
-            games::change(&app, changes.clone()).await?;
-            encode(&switched(&app, &by, &changes).await)
+            let mut new = changes.clone();
+            app.cluster
+                .read_linearizable(|machine, _| new.retain(|it| !machine.has_game_change(it)))
+                .await?;
+            games::change(&app, changes).await?;
+            encode(&switched(&app, &by, &new).await)
         }
         Request::Activate(game, pack) => {
             let game = games::activate(&app, game, &pack).await?;
@@ -109,10 +113,7 @@ async fn list(app: &Arc<App>) -> Result<Games, OperatorError> {
             is_default: it.is_default,
             is_retired: it.is_retired,
         });
-        let is_unused = machine.has_named_games()
-            && machine.rooms().next().is_none()
-            && ResultsView::new(records).numbers().end == 0
-            && ReportsView::new(records).count() == 0;
+        let is_unused = machine.has_named_games() && first::is_unplayed(machine, records);
         Games {
             games: games.collect(),
             engines: engines.into_iter().collect(),
@@ -152,6 +153,7 @@ async fn switched(app: &App, by: &Operator, changes: &[GameChange]) -> Option<St
             GameChange::Activate { game, pack } => format!("{pack} was activated for {game}"),
             GameChange::Retire(game) => format!("{game} was retired"),
             GameChange::MakeDefault(game) => format!("{game} was made the default game"),
+            GameChange::MakeFirst(game) => format!("{game} was made the first game"),
         };
         by.record(app, &text);
     }

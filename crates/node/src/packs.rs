@@ -2,6 +2,7 @@
 //! that lacks them loads them from there.
 
 pub(crate) mod engines;
+pub(crate) mod first;
 pub(crate) mod games;
 pub(crate) mod receive;
 pub(crate) mod upload;
@@ -9,6 +10,7 @@ pub(crate) mod upload;
 use std::time::Duration;
 
 use serverv2_battle::engines::Engines;
+use serverv2_battle::manifest::PackError;
 use serverv2_machine::{Game, PackRef, PacksView};
 use serverv2_raft::{Cluster, next_poll};
 use tracing::warn;
@@ -54,7 +56,7 @@ async fn store_from(
         return Ok(());
     }
     let local = engines.local(pack).ok_or_else(|| StorePackError::NotLoaded(pack.clone()))?;
-    check_if_new(cluster, engines, pack, false).await.map_err(StorePackError::Refused)?;
+    check(engines, pack, Engines::check_first).await.map_err(StorePackError::Refused)?;
     Upload::new(pack.clone(), local).run(cluster, drop).await
 }
 
@@ -63,13 +65,20 @@ pub(crate) async fn check_if_new(
     cluster: &Cluster,
     engines: &Engines,
     pack: &PackRef,
-    plays: bool,
-) -> Result<(), String> {
+) -> Result<Vec<String>, String> {
     if is_fully_stored(cluster, pack) {
-        return Ok(());
+        return Ok(Vec::new());
     }
+    check(engines, pack, Engines::check_new).await
+}
+
+async fn check<T: Send + 'static>(
+    engines: &Engines,
+    pack: &PackRef,
+    check: fn(&Engines, &PackRef) -> Result<T, PackError>,
+) -> Result<T, String> {
     let (engines, pack) = (engines.clone(), pack.clone());
-    let checked = tokio::task::spawn_blocking(move || engines.check_new(&pack, plays)).await;
+    let checked = tokio::task::spawn_blocking(move || check(&engines, &pack)).await;
     checked.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 

@@ -46,6 +46,7 @@ use serverv2_raft::{Cluster, log_limited};
 use crate::accounts::Database;
 
 pub(crate) use names::LocalNames;
+pub use postgres::first_game::RatedGames;
 pub use queries::{
     FoundPlayer, Listing, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportEndTime,
     ReportMetadata, ReportSeat, ReportSide, Reports, rules_failed,

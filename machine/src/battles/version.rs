@@ -4,7 +4,9 @@
 //! change to how rules are run is therefore a question here, and the answer never changes during a battle.
 
 use super::input::{BattleSetup, Grace};
-use crate::levels::{DEFAULTS_LEVEL, OWNER_LEVEL, RESULTS_LEVEL, STEPS_LEVEL, TABLES_LEVEL};
+use crate::levels::{
+    DEFAULTS_LEVEL, OWNER_LEVEL, RESULTS_LEVEL, SAFEGUARDS_LEVEL, STEPS_LEVEL, TABLES_LEVEL,
+};
 
 /// The version of a battle's behaviour. A battle of the built-in game has the first, whenever it began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,6 +84,11 @@ impl BattleVersion {
         self.0 >= TABLES_LEVEL
     }
 
+    /// Whether the rules get a rule set's tables in the order of its file. Otherwise their keys are sorted.
+    pub fn keeps_order_of_tables(self) -> bool {
+        self.0 >= SAFEGUARDS_LEVEL
+    }
+
     /// Whether the battle had an owner from its start. Otherwise its inputs call the rules directly, up to the first that
     /// is marked as having one.
     pub fn began_with_owner(self) -> bool {
@@ -117,5 +124,15 @@ impl BattleVersion {
     /// Whether a mistake in the rules, such as lost data or a broken `validate`, fails the battle and leaves it unrated.
     pub fn is_strict(self) -> bool {
         self.0 >= DEFAULTS_LEVEL
+    }
+
+    /// Whether the built-ins are frozen, and a stored state is checked for shared objects and hidden properties.
+    pub fn guards_state(self) -> bool {
+        self.0 >= SAFEGUARDS_LEVEL
+    }
+
+    /// Whether a step can store that `validate` or `leave` has failed, after which the battle goes on.
+    pub fn has_empty_steps(self) -> bool {
+        self.0 >= SAFEGUARDS_LEVEL
     }
 }

@@ -10,7 +10,7 @@ use crate::applied::Done;
 use crate::battles::input::PackRef;
 use crate::commands::CommandHandler;
 use crate::ids::{GameId, RuleSetId};
-use crate::levels::DEFAULTS_LEVEL;
+use crate::levels::{DEFAULTS_LEVEL, SAFEGUARDS_LEVEL};
 use crate::limits::{GAMES_MAX, PACK_ENGINE_LEN_MAX};
 use crate::packs::PacksView;
 use crate::rejection::Rejection;
@@ -84,12 +84,20 @@ pub enum GameChange {
     Retire(GameId),
     /// Chooses the game for requests that name none.
     MakeDefault(GameId),
+    /// Gives the bare ids of rule sets to a game, which the cluster need not have yet. What is stored under them becomes
+    /// that game's, so this is for a cluster that has played nothing itself.
+    MakeFirst(GameId),
 }
 
 impl CommandHandler for ChangeGames {
     const POSITION: u32 = 101;
     const KIND: u8 = 114;
     const LEVEL: u32 = DEFAULTS_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        let moves_first = self.changes.iter().any(|it| matches!(it, GameChange::MakeFirst(_)));
+        if moves_first { SAFEGUARDS_LEVEL } else { Self::LEVEL }
+    }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let before = machine.games.0.clone().ok_or(Rejection::NoPack)?;
@@ -108,6 +116,7 @@ impl CommandHandler for ChangeGames {
                     games.by_id.get_mut(game).ok_or(Rejection::GameUnknown)?.is_retired = true;
                 }
                 GameChange::MakeDefault(game) => games.default = game.clone(),
+                GameChange::MakeFirst(game) => games.first = game.clone(),
             }
         }
         if games.by_id.get(&games.default).ok_or(Rejection::GameUnknown)?.is_retired {
@@ -134,6 +143,7 @@ impl fmt::Display for ChangeGames {
             GameChange::Activate { game, pack } => write!(f, " {game}={pack}"),
             GameChange::Retire(game) => write!(f, " retire={game}"),
             GameChange::MakeDefault(game) => write!(f, " default={game}"),
+            GameChange::MakeFirst(game) => write!(f, " first={game}"),
         })
     }
 }
@@ -165,6 +175,22 @@ impl Games {
 }
 
 impl Machine {
+    /// Returns whether the games are already as a change would make them.
+    pub fn has_game_change(&self, change: &GameChange) -> bool {
+        match change {
+            GameChange::Activate { game, pack } => {
+                self.find_game(game.as_str()).is_some_and(|it| !it.is_retired && it.pack == *pack)
+            }
+            GameChange::Retire(game) => {
+                self.find_game(game.as_str()).is_some_and(|it| it.is_retired)
+            }
+            GameChange::MakeDefault(game) => {
+                self.find_game(game.as_str()).is_some_and(|it| it.is_default)
+            }
+            GameChange::MakeFirst(game) => self.first_game() == *game,
+        }
+    }
+
     /// Returns whether all live nodes have this data pack, or the engine of these rules.
     fn runs_everywhere(&self, pack: &PackRef) -> bool {
         pack.engine.len() <= PACK_ENGINE_LEN_MAX

@@ -2,6 +2,7 @@
 //!
 //! Nothing else stores a game. Whatever belongs to one stores a [`RuleSetId`], which names the game too ([`Game::key`]).
 //! The cluster's *first game* has bare ids, because data from below [`DEFAULTS_LEVEL`](crate::DEFAULTS_LEVEL) is its own.
+//! A cluster that takes over a database has that database's first game, whether it offers it or not.
 //!
 //! The state machine cannot read a pack's id. The first game therefore has a provisional one, and is the only game, until
 //! a node proposes [`OfferGames`](crate::OfferGames).
@@ -118,11 +119,16 @@ impl Machine {
         self.unnamed_game().into_iter().chain(named)
     }
 
-    /// Returns the game with this id, or the default one. A retired game is unknown.
+    /// Returns the game that has this id, as it is stored or as its author wrote it, even if it is retired.
+    pub fn game_even_retired(&self, id: &str) -> Option<Game> {
+        self.find_game(GameId::of_pack(id).as_str())
+    }
+
+    /// Like [`Self::game_even_retired`], but a retired game is unknown. Without an id, returns the default game.
     pub fn game(&self, id: Option<&str>) -> Result<Game, UnknownGame> {
         let found = match (&*self.games, id) {
-            (Some(games), id) => self.find_game(id.unwrap_or(games.default.as_str())),
-            (None, Some(id)) => self.find_game(id),
+            (_, Some(id)) => self.game_even_retired(id),
+            (Some(games), None) => self.find_game(games.default.as_str()),
             (None, None) => self.unnamed_game(),
         };
         found.filter(|game| !game.is_retired).ok_or_else(|| UnknownGame {
@@ -207,7 +213,7 @@ impl Machine {
     pub(crate) fn check_game(&self, rule_set: &RuleSetId) -> Result<(), Rejection> {
         let is_offered = match self.game_of(rule_set) {
             Some(game) => !game.is_retired,
-            None => rule_set.prefix().is_none(),
+            None => rule_set.prefix().is_none() && !self.has_named_games(),
         };
         is_offered.then_some(()).ok_or(Rejection::GameUnknown)
     }

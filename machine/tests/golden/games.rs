@@ -44,6 +44,13 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     (1570..).zip(commands()).map(to_named_entry).collect()
 }
 
+/// Returns the entries of feature level 16.
+pub(crate) fn entries_with_first() -> Vec<(&'static str, Entry)> {
+    let command = ChangeGames { changes: vec![GameChange::MakeFirst(game("chess"))] }.into();
+    let proposals = vec![proposal(1670, None, command)];
+    vec![("make-first", Entry { floors: Vec::new(), proposals })]
+}
+
 /// Returns a state with a game that has a previous pack, another default game, and a retired one.
 pub(crate) fn state() -> (Machine, MemoryRecords) {
     let up = NodeUp { packs: Vec::new(), level: 15, grace_ms: 0 };

@@ -21,7 +21,7 @@ pub(crate) fn offer_games(args: &mut ArgumentConsumer<'_>) -> Result<Command, Sc
     Ok(OfferGames { first, others: games.collect::<Result<_, _>>()? }.into())
 }
 
-/// Parses `change-games "GAME:PACK" … retire=GAME default=GAME`.
+/// Parses `change-games "GAME:PACK" … retire=GAME default=GAME first=GAME`.
 pub(crate) fn change_games(args: &mut ArgumentConsumer<'_>) -> Result<Command, ScriptError> {
     let mut changes = Vec::new();
     while let Some(text) = args.next_pos() {
@@ -31,6 +31,7 @@ pub(crate) fn change_games(args: &mut ArgumentConsumer<'_>) -> Result<Command, S
     changes.extend(args.take_key("retire").map(str::parse).transpose()?.map(GameChange::Retire));
     let default = args.take_key("default").map(str::parse).transpose()?;
     changes.extend(default.map(GameChange::MakeDefault));
+    changes.extend(args.take_key("first").map(str::parse).transpose()?.map(GameChange::MakeFirst));
     Ok(ChangeGames { changes }.into())
 }
 

@@ -192,19 +192,22 @@ impl RaftNode {
     }
 
     pub(crate) async fn change_games(&self, command: ChangeGames) -> Result<(), UpgradeError> {
-        for change in &command.changes {
+        let mut changes = command.changes.clone();
+        self.read(|machine, _| changes.retain(|it| !machine.has_game_change(it)));
+        for change in &changes {
             if let GameChange::Activate { pack, .. } = change {
                 self.check_members_have(pack)?;
             }
         }
-        self.propose(command.clone(), None).await?;
-        for change in command.changes {
+        self.propose(command, None).await?;
+        for change in changes {
             match change {
                 GameChange::Activate { game, pack } => {
                     tracing::info!(%game, %pack, "activated a pack");
                 }
                 GameChange::Retire(game) => tracing::info!(%game, "retired a game"),
                 GameChange::MakeDefault(game) => tracing::info!(%game, "chose the default game"),
+                GameChange::MakeFirst(game) => tracing::info!(%game, "chose the first game"),
             }
         }
         Ok(())

@@ -24,7 +24,8 @@ pub(super) fn compare_engines(
             });
         }
     };
-    let (record, (location, own, other)) = play_twice([&fresh[0], &fresh[1]], record, on_step)?;
+    let (record, (location, own, other)) =
+        play_twice([&fresh[0], &fresh[1]], record, |step, _| on_step(step))?;
     let [own_engine, other_engine] = pools.map(|it| it.bundle().engine().to_owned());
     let values = [(own_engine, own), (other_engine, other)];
     Some(FailedBattle { record, problem: BattleProblem::EnginesDiffer { location, values } })

@@ -85,9 +85,6 @@ pub(super) fn failed_replay(
     record: &Record,
     deadline: Instant,
 ) -> Option<FailedBattle> {
-    if pool.info().replicates_state {
-        return None;
-    }
     let fresh = fresh_until(pool, deadline)?;
     check_isolation(&fresh, &fresh_until(pool, deadline)?, record, |_| {})
         .or_else(|| check_restore(&fresh, record, |_| {}))

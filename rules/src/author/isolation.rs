@@ -22,39 +22,52 @@ use crate::record::Record;
 const WIDTH: usize = 70;
 
 /// Plays a battle twice: on `alone`, and on `shared` with other battles interleaved between its steps. Returns `None`
-/// if the two runs match for as long as both continue, or if a cluster would run each step only once.
+/// if the two runs match for as long as both continue.
+///
+/// A replicated state also moves to another interpreter at every step of the second run. No step of such rules is ever
+/// repeated, so they pass if even a battle that follows itself differs, as it does with a counter for ids.
 pub(super) fn check_isolation(
     alone: &Arc<Pool>,
     shared: &Arc<Pool>,
     record: &Record,
     on_step: impl Fn(usize),
 ) -> Option<FailedBattle> {
-    if shared.info().replicates_state {
-        return None;
-    }
+    let replicates_state = shared.info().replicates_state;
+    let second = if replicates_state { Some(alone.fresh_copy().ok()?) } else { None };
     let mut others = BackgroundBattles::new(shared, record);
     // One other battle runs before this one starts. A second starts after it and advances between its steps.
     others.advance();
     others.advance();
-    let between = |index: usize| {
+    let between = |index: usize, battle: &mut LocalBattle| {
         on_step(index);
+        if let Some(second) = &second {
+            // A failure shows in the step.
+            _ = battle.move_to([second, shared][index % 2]);
+        }
         if index == 0 {
             others.battle = None;
         }
         (0..=index % 2).for_each(|_| others.advance());
     };
-    let (record, (location, alone, shared)) = play_twice([alone, shared], record, between)?;
+    let (record, difference) = play_twice([alone, shared], record, between)?;
+    // `alone` has played just this battle.
+    if replicates_state
+        && play_twice([&alone.fresh_copy().ok()?, alone], &record, |_, _| {}).is_some()
+    {
+        return None;
+    }
+    let (location, alone, shared) = difference;
     Some(FailedBattle { record, problem: BattleProblem::NotIsolated { location, alone, shared } })
 }
 
 /// The path at which two runs differ, and the value of each there.
 type Difference = (String, String, String);
 
-/// Plays a battle on two pools. Returns the first difference, with the battle up to it.
+/// Plays a battle on two pools. Returns the first difference, with the battle up to it. `before_step` gets the second run.
 pub(super) fn play_twice(
     [alone, shared]: [&Arc<Pool>; 2],
     record: &Record,
-    mut before_step: impl FnMut(usize),
+    mut before_step: impl FnMut(usize, &mut LocalBattle),
 ) -> Option<(Record, Difference)> {
     let opening = Record { steps: Vec::new(), ..record.clone() };
     let start =
@@ -70,7 +83,7 @@ pub(super) fn play_twice(
         return failed(&opening, problem);
     }
     for (index, step) in record.steps.iter().enumerate() {
-        before_step(index);
+        before_step(index, &mut interleaved);
         let taken = [&mut alone, &mut interleaved].map(|battle| battle.apply(step.clone()));
         let record_so_far = || Record { steps: record.steps[..=index].to_vec(), ..record.clone() };
         let problem = match &taken {

@@ -12,7 +12,10 @@ use parking_lot::Mutex;
 use super::engines::compare_engines;
 use super::isolation::check_isolation;
 use super::matchups::Matchups;
-use super::play::{CheckedBattle, FailedBattle, FuzzPolicy, SeededRng, StepError, opening};
+use super::play::{
+    CheckedBattle, FailedBattle, FuzzPolicy, SeededRng, StepError, Strictness, opening,
+};
+use super::problem::BattleProblem;
 use super::restored::check_restore;
 use super::stats::TestStats;
 use crate::local_battle::LocalBattle;
@@ -34,7 +37,12 @@ pub(super) struct Jobs<'a> {
     pub(super) seed: u64,
     /// Returns whether the battle with this number is beyond the end of the test.
     pub(super) is_done: &'a (dyn Fn(u64) -> bool + Sync),
+    /// Returns whether a battle with this many steps is played no further, and goes on to its replays.
+    pub(super) is_cut: &'a (dyn Fn(usize) -> bool + Sync),
+    pub(super) strictness: Strictness,
     pub(super) stats: Mutex<TestStats>,
+    /// The first misuse that has not failed its battle.
+    pub(super) misuse: Mutex<Option<BattleProblem>>,
     /// The same rules in the engine to compare with.
     pub(super) other_engine: Option<&'a Pool>,
     /// What each battle that has begun is doing, and its step, by its number.
@@ -94,24 +102,40 @@ impl Jobs<'_> {
         number: u64,
         next_step: fn(&mut FuzzPolicy, &mut LocalBattle) -> Option<Step>,
     ) -> Option<FailedBattle> {
-        let Self { matchups, seed, is_done, stats, other_engine, positions } = self;
+        let Self {
+            matchups,
+            seed,
+            is_done,
+            is_cut,
+            strictness,
+            stats,
+            misuse,
+            other_engine,
+            positions,
+        } = self;
         let set_position = |activity, step| _ = positions.lock().insert(number, (activity, step));
         let mut rng = SeededRng::new(*seed, number);
         let opening = opening(pool, matchups, &mut rng, number);
         let mut policy = FuzzPolicy::new(rng);
-        let mut battle = match CheckedBattle::start_strict(pool, &opening) {
+        let mut battle = match CheckedBattle::open(pool, &opening, *strictness) {
             Ok(battle) => battle,
             Err(failed) => return Some(*failed),
         };
-        stats.lock().record_call(&battle);
-        while !battle.is_over() {
+        let note = |battle: &mut CheckedBattle| {
+            stats.lock().record_call(battle);
+            if let Some(problem) = battle.misuse.take() {
+                misuse.lock().get_or_insert(problem);
+            }
+        };
+        note(&mut battle);
+        while !battle.is_over() && !is_cut(battle.local().record().steps.len()) {
             let step = next_step(&mut policy, battle.local_mut())?;
             match battle.apply(step) {
                 Ok(()) => {}
                 Err(StepError::FailedBattle(failed)) => return Some(*failed),
                 Err(StepError::NotOffered) => return None,
             }
-            stats.lock().record_call(&battle);
+            note(&mut battle);
             stats.lock().steps += 1;
             set_position("played", battle.local().record().steps.len());
             if is_done(number) {

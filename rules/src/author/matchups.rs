@@ -11,12 +11,13 @@ use super::terminal::abbreviate_value;
 use crate::battle_handle::RulesContext;
 use crate::bundle::SeatCounts;
 use crate::call::{RulesCommand, RulesError};
+use crate::ordered_json::OrderedJson;
 use crate::pool::Pool;
 use crate::record::Record;
 
 /// Rule sets, each with the teams that may play in it. Neither list is empty.
 pub(super) struct Matchups {
-    sets: Vec<(Json, Vec<Json>)>,
+    sets: Vec<(OrderedJson, Vec<Json>)>,
     /// Rotates the team lists, so that short tests with different seeds play different teams.
     offset: u64,
     /// Descriptions of the rule sets and teams that cannot be played, with the reasons.
@@ -81,7 +82,7 @@ impl Matchups {
 
     /// Returns the rule set and teams of battle `number`. Rule sets rotate, and a team plays all others before it plays
     /// itself. The number of seats rotates too, from the largest down.
-    pub(super) fn for_battle(&self, number: u64) -> (&Json, Vec<&Json>) {
+    pub(super) fn for_battle(&self, number: u64) -> (&OrderedJson, Vec<&Json>) {
         let (rule_set, teams) = nth(&self.sets, number);
         let turn = number / self.sets.len() as u64;
         let (first, distance) = (turn + self.offset, 1 + turn / teams.len() as u64);
@@ -135,13 +136,14 @@ fn teams_of(pool: &Pool) -> Vec<Json> {
 fn rejection(
     pool: &Arc<Pool>,
     team: &Json,
-    rule_set: &Json,
+    rule_set: &OrderedJson,
 ) -> Result<Option<String>, BattleProblem> {
-    let raw = |value| {
-        to_raw_value(value)
-            .map_err(|it| BattleProblem::RulesFailed(RulesError::RunnerLost(it.to_string())))
+    let unwritable = |error: serde_json::Error| {
+        BattleProblem::RulesFailed(RulesError::RunnerLost(error.to_string()))
     };
-    let command = RulesCommand::Team { team: &raw(team)?, rule_set: &raw(rule_set)? };
+    let (team, rule_set) =
+        (to_raw_value(team).map_err(unwritable)?, to_raw_value(rule_set).map_err(unwritable)?);
+    let command = RulesCommand::Team { team: &team, rule_set: &rule_set };
     let seed = "0".repeat(32);
     let context =
         RulesContext { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: false };

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 
 use super::matchups::Matchups;
 use super::problem::BattleProblem;
-use super::strict::check_step;
+use super::strict::step_problems;
 use crate::ABSENT_STEPS_MAX;
 use crate::call::{BundleInfo, Offers, Views};
 use crate::form::{OPTIONAL, is_optional, is_prompted};
@@ -242,6 +242,17 @@ pub(super) struct FailedBattle {
     pub(super) problem: BattleProblem,
 }
 
+/// Which problems fail a battle.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Strictness {
+    /// Those that a cluster would not tolerate, and those that the author's own checks find.
+    Lenient,
+    /// All of them.
+    Strict,
+    /// All but a misuse, which is only noted, so that it hides nothing for which a pack is refused.
+    Trial,
+}
+
 /// A battle that is checked after every step.
 pub(super) struct CheckedBattle {
     local: LocalBattle,
@@ -249,8 +260,9 @@ pub(super) struct CheckedBattle {
     has_left: bool,
     /// Number of successive timeouts of players who have left.
     absent_steps: u32,
-    /// Whether the checks in `strict` also apply.
-    is_strict: bool,
+    strictness: Strictness,
+    /// The first misuse that has not failed the battle.
+    pub(super) misuse: Option<BattleProblem>,
     /// Duration of the last call.
     pub(super) call_duration: Duration,
 }
@@ -266,7 +278,7 @@ pub(super) enum StepError {
 impl CheckedBattle {
     /// Starts the battle of this record, without playing its steps.
     pub(super) fn start(pool: &Arc<Pool>, record: &Record) -> Result<Self, Box<FailedBattle>> {
-        Self::open(pool, record, false)
+        Self::open(pool, record, Strictness::Lenient)
     }
 
     /// Starts a battle that also fails on mistakes that a cluster would tolerate.
@@ -274,10 +286,14 @@ impl CheckedBattle {
         pool: &Arc<Pool>,
         record: &Record,
     ) -> Result<Self, Box<FailedBattle>> {
-        Self::open(pool, record, true)
+        Self::open(pool, record, Strictness::Strict)
     }
 
-    fn open(pool: &Arc<Pool>, record: &Record, is_strict: bool) -> Result<Self, Box<FailedBattle>> {
+    pub(super) fn open(
+        pool: &Arc<Pool>,
+        record: &Record,
+        strictness: Strictness,
+    ) -> Result<Self, Box<FailedBattle>> {
         let rules = pool.version();
         let players = record.players.clone();
         let opening = Record {
@@ -291,16 +307,37 @@ impl CheckedBattle {
         };
         let started = Instant::now();
         let failed = |problem| Box::new(FailedBattle { record: opening.clone(), problem });
-        if is_strict && !pool.info().warnings.is_empty() {
+        if strictness == Strictness::Strict && !pool.info().warnings.is_empty() {
             return Err(failed(BattleProblem::ApiMisuse(pool.info().warnings.join("\n"))));
         }
         let (local, _) = LocalBattle::replay(pool.clone(), &opening)
             .map_err(|error| failed(BattleProblem::RulesFailed(error)))?;
         let call_duration = started.elapsed();
-        match check_step(&local, is_strict.then(Views::new)) {
+        let mut battle = Self {
+            local,
+            has_left: false,
+            absent_steps: 0,
+            strictness,
+            misuse: None,
+            call_duration,
+        };
+        match battle.check(Views::new()) {
             Some(problem) => Err(failed(problem)),
-            None => Ok(Self { local, has_left: false, absent_steps: 0, is_strict, call_duration }),
+            None => Ok(battle),
         }
+    }
+
+    /// Returns the problem that fails the latest step, which began with these views.
+    fn check(&mut self, before: Views) -> Option<BattleProblem> {
+        let before = (self.strictness != Strictness::Lenient).then_some(before);
+        let mut problems = step_problems(&self.local, before);
+        if self.strictness == Strictness::Trial {
+            for misuse in problems.extract_if(.., |it| matches!(it, BattleProblem::ApiMisuse(_))) {
+                self.misuse.get_or_insert(misuse);
+            }
+            problems.sort_by_key(|it| !it.is_refused());
+        }
+        problems.into_iter().next()
     }
 
     pub(super) fn apply(&mut self, step: Step) -> Result<(), StepError> {
@@ -312,7 +349,7 @@ impl CheckedBattle {
         if is_absent && !matches!(step.action, StepAction::Timeout(_)) {
             return Err(StepError::NotOffered);
         }
-        let before = self.is_strict.then(|| self.local.last().views.clone());
+        let before = self.local.last().views.clone();
         let started = Instant::now();
         let taken = self.local.apply(step.clone());
         self.call_duration = started.elapsed();
@@ -334,7 +371,7 @@ impl CheckedBattle {
         self.local.drop_history();
         self.has_left = self.remaining().is_some();
         self.absent_steps = if is_absent { self.absent_steps + 1 } else { 0 };
-        if let Some(problem) = check_step(&self.local, before) {
+        if let Some(problem) = self.check(before) {
             return failed(self.local.record().clone(), problem);
         }
         if !self.is_over() && self.absent_steps >= ABSENT_STEPS_MAX {

@@ -272,7 +272,7 @@ impl BattlePrinter<'_> {
         )?;
         writeln!(
             self.out,
-            "  battles. Keep the data in the state that start() returns, or set `replicate: 'state'`."
+            "  battles. Keep the data in the state that start() returns. A counter for ids may stay\n  outside with `replicate: 'state'`."
         )?;
         let suspects = global_state_lines(bundle);
         if !suspects.is_empty() {

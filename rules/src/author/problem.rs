@@ -40,6 +40,8 @@ pub enum BattleProblem {
     },
     /// An export or a return value does not conform to `rules.d.ts`. Contains one line per mistake.
     ApiMisuse(String),
+    /// A mistake that can change a result without anybody noticing. The text may end with a stack trace.
+    Unsound(String),
     /// The battle has a different result when no views are computed, or after `save` and `load`.
     Diverged {
         /// The path of the first difference.
@@ -92,6 +94,38 @@ pub enum BattleProblem {
 }
 
 impl BattleProblem {
+    /// Returns whether a new pack is refused for this problem, because it shows a leak or a silent wrong result.
+    pub(super) fn is_refused(&self) -> bool {
+        match self {
+            Self::Invariant(_)
+            | Self::LeakToPlayer { .. }
+            | Self::LeakToSpectators { .. }
+            | Self::Unsound(_)
+            | Self::Diverged { .. }
+            | Self::NotIsolated { .. }
+            | Self::RulesFailed(RulesError::Diverged(_)) => true,
+            Self::RulesFailed(_) => self.is_unrated(),
+            Self::ApiMisuse(_)
+            | Self::EnginesDiffer { .. }
+            | Self::Stuck
+            | Self::Untested { .. }
+            | Self::Changed(_)
+            | Self::Endless
+            | Self::EndlessAbsence(_)
+            | Self::LongChoice { .. } => false,
+        }
+    }
+
+    /// Returns whether a cluster notices this mistake too, and leaves the battle unrated.
+    pub(super) fn is_unrated(&self) -> bool {
+        match self {
+            Self::RulesFailed(error) => {
+                error.is_validate_crash() || error.to_string().starts_with("validate() must return")
+            }
+            _ => matches!(self, Self::Unsound(_)),
+        }
+    }
+
     /// Returns a one-line summary for display.
     pub fn title(&self) -> String {
         match self {
@@ -105,6 +139,7 @@ impl BattleProblem {
             }
             Self::LeakToSpectators { .. } => "Spectators see what is hidden from a player".into(),
             Self::ApiMisuse(_) => "The rules do not follow rules.d.ts".into(),
+            Self::Unsound(_) => "The rules can give a wrong result".into(),
             Self::Diverged { is_restored: true, .. } => {
                 "The battle's result changes after save() and load()".into()
             }
@@ -172,6 +207,7 @@ impl BattleProblem {
                 vec![format!("invariant() returned: {text}")]
             }
             Self::ApiMisuse(mistakes) => mistakes.lines().map(str::to_owned).collect(),
+            Self::Unsound(text) => text.split(FRAME).take(1).map(str::to_owned).collect(),
             Self::Diverged { location, usual, twin, is_restored } => {
                 let (label, advice) = match is_restored {
                     true => (
@@ -247,7 +283,9 @@ impl BattleProblem {
             Self::RulesFailed(
                 RulesError::Thrown { stack, .. } | RulesError::TimedOut(TimedOutCall { stack, .. }),
             ) => stack,
-            Self::Invariant(violation) => violation.find(FRAME).map_or("", |at| &violation[at..]),
+            Self::Invariant(text) | Self::Unsound(text) => {
+                text.find(FRAME).map_or("", |at| &text[at..])
+            }
             _ => "",
         }
     }
@@ -298,7 +336,7 @@ impl BattleProblem {
             Self::LeakToPlayer { location, .. } | Self::LeakToSpectators { location, .. } => {
                 without_digits(location)
             }
-            Self::ApiMisuse(mistakes) => {
+            Self::ApiMisuse(mistakes) | Self::Unsound(mistakes) => {
                 without_digits(mistakes.lines().next().unwrap_or_default())
             }
             _ => self.title(),

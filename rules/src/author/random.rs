@@ -14,7 +14,7 @@ use super::locales::locale_uses;
 use super::look::LookSource;
 use super::matchups::Matchups;
 use super::output::IgnoreClosedPipe;
-use super::play::{FailedBattle, first_failure};
+use super::play::{FailedBattle, Strictness, first_failure};
 use super::printer::BattlePrinter;
 use super::problem::BattleProblem;
 use super::recorded::replay_recorded;
@@ -142,9 +142,18 @@ pub fn test(
         Some(wanted) => battles >= wanted,
         None => battles > 0 && started.elapsed() >= time,
     };
-    let (other_engine, (stats, positions)) = (options.other_engine.as_deref(), Default::default());
-    let jobs =
-        Jobs { matchups: &matchups, seed, is_done: &is_done, stats, other_engine, positions };
+    let (stats, misuse, positions) = Default::default();
+    let jobs = Jobs {
+        matchups: &matchups,
+        seed,
+        is_done: &is_done,
+        is_cut: &|_| false,
+        strictness: Strictness::Strict,
+        stats,
+        misuse,
+        other_engine: options.other_engine.as_deref(),
+        positions,
+    };
     let mut failures =
         Failures { pool, options, seed, problems: Vec::new(), battles: 0, first: None };
     let mut shown_at = started;

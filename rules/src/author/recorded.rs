@@ -2,14 +2,14 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::check::{Verdict, files, judge};
 use super::coverage::Coverage;
 use super::engines::compare_engines;
 use super::file::BattleFile;
-use super::play::CheckedBattle;
+use super::play::{CheckedBattle, Strictness};
 use super::printer::BattlePrinter;
 use super::problem::BattleProblem;
 use super::terminal::{escaped, pluralise};
@@ -33,6 +33,14 @@ pub fn save_recorded(pack: &Path, battle: &BattleFile) -> io::Result<String> {
     Err(io::Error::other(format!("{DIR} has {FILES_MAX} battles: delete some")))
 }
 
+/// Returns the files of a pack's recorded battles.
+pub(super) fn recorded_files(pack: &Path) -> io::Result<Vec<PathBuf>> {
+    match files(&pack.join(DIR)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        paths => paths,
+    }
+}
+
 /// Replays a pack's recorded battles, each in a new interpreter, and in the other engine if there is one. Prints and
 /// returns the first problem.
 pub(super) fn replay_recorded(
@@ -42,12 +50,12 @@ pub(super) fn replay_recorded(
     coverage: &mut Coverage,
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<Option<BattleProblem>> {
-    let paths = match files(&pack.join(DIR)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        paths => paths?,
-    };
+    let paths = recorded_files(pack)?;
+    if paths.is_empty() {
+        return Ok(None);
+    }
     for path in &paths {
-        if let Err(problem) = replay(pool, other_engine, path, coverage) {
+        if let Err(problem) = replay(pool, other_engine, path, Strictness::Strict, coverage) {
             let place = format!(": {}", escaped(&path.to_string_lossy()));
             printer.problem(&problem, &place, pool.bundle())?;
             return Ok(Some(problem));
@@ -58,15 +66,17 @@ pub(super) fn replay_recorded(
     Ok(None)
 }
 
-fn replay(
+/// Replays one of them.
+pub(super) fn replay(
     pool: &Arc<Pool>,
     other_engine: Option<&Pool>,
     path: &Path,
+    strictness: Strictness,
     coverage: &mut Coverage,
 ) -> Result<(), BattleProblem> {
     let battle = BattleFile::read(path).map_err(BattleProblem::Changed)?;
     let fresh = pool.fresh_copy().map_err(BattleProblem::RulesFailed)?;
-    match judge(&fresh, &battle, CheckedBattle::start_strict) {
+    match judge(&fresh, &battle, |pool, record| CheckedBattle::open(pool, record, strictness)) {
         Verdict::Fails { problem, .. } => return Err(problem),
         verdict @ (Verdict::IllegalStep { .. } | Verdict::DifferentOutcome { .. }) => {
             return Err(BattleProblem::Changed(verdict.details(pool)));

@@ -40,7 +40,7 @@ pub(super) struct TestStats {
     draws: u64,
     reasons: BTreeMap<String, u64>,
     has_hidden: bool,
-    uses_globals: bool,
+    pub(super) uses_globals: bool,
     spectator_secret: Option<String>,
     pub(super) coverage: Coverage,
 }

@@ -12,26 +12,29 @@ use crate::record::Player;
 
 /// Returns the first problem of a battle's start or latest step. With `before`, the views before that, it is strict.
 pub(crate) fn check_step(battle: &LocalBattle, before: Option<Views>) -> Option<BattleProblem> {
+    step_problems(battle, before).into_iter().next()
+}
+
+/// Like [`check_step`], but returns all problems. A misuse comes first, because it often causes the others.
+pub(super) fn step_problems(battle: &LocalBattle, before: Option<Views>) -> Vec<BattleProblem> {
     let (reply, record) = (battle.last(), battle.record());
-    let mistake = before.and_then(|before| strict_check(reply, before, &record.players));
-    // Report a misuse first, because it often causes the other problems.
-    if matches!(mistake, Some(BattleProblem::ApiMisuse(_))) {
-        return mistake;
+    let (mut problems, mut leak) = (Vec::new(), None);
+    if let Some(before) = before {
+        if !reply.warnings.is_empty() {
+            problems.push(BattleProblem::ApiMisuse(reply.warnings.join("\n")));
+        }
+        let unsound = reply.broken.as_ref().and_then(|it| it.unsound.clone());
+        problems.extend(unsound.map(BattleProblem::Unsound));
+        problems.extend(check_change_paths(reply, before));
+        leak = check_spectator_leak(reply, &record.players);
     }
     let has_left = record.remaining(usize::MAX).is_some();
     let is_endless =
         !has_left && reply.end.is_none() && record.steps.len() >= steps_max(record.players.len());
-    check_reply(reply, &record.players, has_left)
-        .or(mistake)
-        .or_else(|| is_endless.then_some(BattleProblem::Endless))
-}
-
-/// Returns the first mistake in a reply. `before` holds the views after the previous call, and is empty at the start.
-fn strict_check(reply: &RulesReply, before: Views, players: &[Player]) -> Option<BattleProblem> {
-    if !reply.warnings.is_empty() {
-        return Some(BattleProblem::ApiMisuse(reply.warnings.join("\n")));
-    }
-    check_spectator_leak(reply, players).or_else(|| check_change_paths(reply, before))
+    problems.extend(check_reply(reply, &record.players, has_left));
+    problems.extend(leak);
+    problems.extend(is_endless.then_some(BattleProblem::Endless));
+    problems
 }
 
 /// A spectator can pass information to a player, so anything hidden from any player must be hidden from spectators.

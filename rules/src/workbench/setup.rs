@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use serde_json::Value as Json;
 
 use crate::bundle::SeatCounts;
 use crate::call::RulesError;
@@ -23,7 +22,7 @@ pub(super) struct BattleSetup {
 impl BattleSetup {
     /// Returns the numbers of seats of the rule set that the workbench plays.
     pub(super) fn seat_counts(pool: &Pool) -> SeatCounts {
-        SeatCounts::of_rule_set(pool.rule_sets().first().unwrap_or(&Json::Null))
+        SeatCounts::of_rule_set(&pool.rule_sets()[0])
     }
 
     /// Returns the teams of the first battle.

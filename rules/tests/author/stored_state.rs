@@ -20,6 +20,19 @@ fn counter_in_a_move_gets_a_warning_and_one_in_the_start_does_not() {
 }
 
 #[test]
+fn data_of_a_battle_outside_the_state_is_a_problem() {
+    for members in [
+        "start() { ids = Math.random(); return { coins: 12, turn: 0, words: [] }; },
+         choose(state) { state.coins -= 1; state.drawn = ids; }",
+        "start() { const id = Math.random(); work[id] = 1; return { coins: 12, turn: 0, words: [], id }; },
+         choose(state) { state.coins -= work[state.id] ?? 2; }",
+    ] {
+        let out = report(members);
+        assert!(out.contains("depends on other battles"), "{out}");
+    }
+}
+
+#[test]
 fn validate_can_leave_its_work_for_choose_also_on_a_timeout() {
     let out = report(
         "choices: (state, seat) => (seat ? [] : [{ $form: { type: 'object', properties: { n: { enum: [1] } } } }]),

@@ -32,7 +32,6 @@ fn unusable(dir: &Path, error: &dyn std::fmt::Display) -> Failure {
 
 impl Source {
     pub(super) fn read(dir: PathBuf) -> Result<Self, Failure> {
-        pack::check_complete(&dir).map_err(|it| unusable(&dir, &it))?;
         let (id, pack, rules) = match pack::read_local(&dir).map_err(|it| unusable(&dir, &it))? {
             Some(it) => (it.bundle.id.clone(), reference(&it.bundle), Some([it.clone(), it])),
             None => {
@@ -66,18 +65,19 @@ impl Source {
         Ok(())
     }
 
-    /// Returns the upload, with its size, unless the cluster has the pack. A new pack has to pass a few random battles.
+    /// Returns the upload, with its size, unless the cluster has the pack. A new pack has to pass its trial.
     pub(super) async fn prepare(&self, link: &Link<'_>) -> Result<Option<(Upload, u64)>, Failure> {
         let Some([own, theirs]) = &self.rules else { return Ok(None) };
+        // A file that is left out does not make it another version.
+        pack::check_complete(&self.dir).map_err(|it| unusable(&self.dir, &it))?;
         let mut upload = Upload::new(self.pack.clone(), theirs.clone());
         let Some(bytes) = upload.missing_bytes(link).await? else { return Ok(None) };
-        for line in pack::left_out(&self.dir) {
-            link.warn(&format!("{}: {line}", self.dir.display()));
-        }
         let engines = Engines::load(None).map_err(|it| unusable(&self.dir, &it))?;
         let checked = reference(&own.bundle);
         engines.set_local([(checked.clone(), own.clone())]);
-        engines.check_new(&checked, true).map_err(|it| unusable(&self.dir, &it))?;
+        for warning in engines.check_new(&checked).map_err(|it| unusable(&self.dir, &it))? {
+            link.warn(&format!("{}: {warning}", self.dir.display()));
+        }
         Ok(Some((upload, bytes)))
     }
 }

@@ -20,7 +20,8 @@ pub(super) fn is_dry_run(flags: &ArgMatches) -> bool {
     flags.get_flag(DRY_RUN)
 }
 
-/// Changes that have not been made yet. Each names its result, so repeating it changes nothing more.
+/// Changes that have not been made yet. Each names its result, so repeating it changes nothing more. They include what
+/// the cluster has already, because another command may change that before the switch.
 pub(in crate::cli) struct Plan {
     pub(super) cluster: Games,
     changes: Vec<GameChange>,
@@ -74,7 +75,8 @@ impl Plan {
     }
 
     fn game(&self, name: &str) -> Result<&GameState, Failure> {
-        self.offered().find(|it| it.id.as_str() == name).ok_or_else(|| self.unknown(name))
+        let id = GameId::of_pack(name);
+        self.offered().find(|it| it.id == id).ok_or_else(|| self.unknown(name))
     }
 
     /// Adds a game, or gives it another version. Returns whether that is a change.
@@ -83,9 +85,8 @@ impl Plan {
         let is_change = from.as_ref() != Some(&pack);
         let (from, to) = (from.map(|it| it.to_string()), pack.to_string());
         self.outcome.games.push(Version { id: game.clone(), from, to });
-        if is_change {
-            self.changes.push(GameChange::Activate { game, pack });
-        }
+        self.outcome.is_changed |= is_change;
+        self.changes.push(GameChange::Activate { game, pack });
         is_change
     }
 
@@ -113,29 +114,34 @@ impl Plan {
 
     /// Makes a game of the cluster or of this plan the default.
     pub(in crate::cli) fn make_default(&mut self, name: &str) -> Result<(), Failure> {
-        let planned = self.outcome.games.iter().find(|it| it.id.as_str() == name);
-        let id = match (self.game(name), planned) {
-            (Ok(game), _) if game.is_default => return Ok(()),
-            (Ok(GameState { id, .. }), _) | (_, Some(Version { id, .. })) => id.clone(),
-            (Err(unknown), None) => return Err(unknown),
+        let id = GameId::of_pack(name);
+        let is_default = match self.game(name) {
+            Ok(game) => game.is_default,
+            Err(_) if self.outcome.games.iter().any(|it| it.id == id) => false,
+            Err(unknown) => return Err(unknown),
         };
-        self.outcome.default = Some(id.clone());
+        if !is_default {
+            self.outcome.is_changed = true;
+            self.outcome.default = Some(id.clone());
+        }
         self.changes.push(GameChange::MakeDefault(id));
         Ok(())
     }
 
     /// Retires a game, unless it is retired.
     pub(in crate::cli) fn retire(&mut self, name: &str) -> Result<(), Failure> {
-        let game = self.cluster.games.iter().find(|it| it.id.as_str() == name);
+        let id = GameId::of_pack(name);
+        let game = self.cluster.games.iter().find(|it| it.id == id);
         let game = game.ok_or_else(|| self.unknown(name))?;
         if game.is_default && self.outcome.default.is_none() {
             let text = format!("{name} is the default game: run `serverv2 games default` first");
             return Err(Exit::Refused.because(text));
         }
         if !game.is_retired && !self.outcome.retired.contains(&game.id) {
-            self.outcome.retired.push(game.id.clone());
-            self.changes.push(GameChange::Retire(game.id.clone()));
+            self.outcome.is_changed = true;
+            self.outcome.retired.push(id.clone());
         }
+        self.changes.push(GameChange::Retire(id));
         Ok(())
     }
 
@@ -146,16 +152,15 @@ impl Plan {
         flags: &ArgMatches,
         uploaded_bytes: u64,
     ) -> Result<(), Failure> {
-        let (is_dry_run, is_changed) = (is_dry_run(flags), !self.changes.is_empty());
-        if is_changed
+        let is_dry_run = is_dry_run(flags);
+        if self.outcome.is_changed
             && !is_dry_run
             && let Some(warning) =
                 link.call::<Option<String>>(Request::Switch(self.changes)).await?
         {
             link.warn(&warning);
         }
-        let outcome =
-            Outcome { success: true, is_dry_run, is_changed, uploaded_bytes, ..self.outcome };
+        let outcome = Outcome { success: true, is_dry_run, uploaded_bytes, ..self.outcome };
         print_reply(flags, &outcome, describe);
         Ok(())
     }

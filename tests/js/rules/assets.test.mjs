@@ -12,8 +12,7 @@ import { eventually, until } from '../wait.mjs'
 import { MIB, withAssets } from './assets.mjs'
 import { invite, lettersPack, STEADY, writers } from './letters.mjs'
 
-const pack = withAssets({ 'art/cards/ace of ♥.svg': '<svg>1</svg>', 'art/tick.mp3': '0123456789', 'art/page.html': 'x', 'art/.hidden.png': 'x', 'outside.png': 'x' })
-symlinkSync(join(pack, 'outside.png'), join(pack, 'art/link.png'))
+const pack = withAssets({ 'art/cards/ace of ♥.svg': '<svg>1</svg>', 'art/tick.mp3': '0123456789', 'art/.hidden.png': 'x', 'outside.png': 'x' })
 
 let cluster
 before(async () => (cluster = await startCluster({ ...STEADY, PACKS_DIR: pack, PLAY_PAGE: 'true' })))
@@ -57,18 +56,21 @@ test('an asset is served with its type, long-lived caching and ranges', async ()
 
 test('nothing but assets is served', async () => {
   const [node, digest] = [cluster.nodes[0], await active()]
-  for (const name of ['missing.png', 'page.html', '.hidden.png', 'link.png', '..%2Foutside.png', '..%2Frules.js']) {
+  for (const name of ['missing.png', '.hidden.png', '..%2Foutside.png', '..%2Frules.js']) {
     assert.equal((await asset(node, digest, name)).status, 404, name)
   }
   assert.equal((await asset(node, '0'.repeat(digest.length), 'tick.mp3')).status, 404)
 })
 
-test('rules test names what is left out', async () => {
-  const warnings = async dir => (await serverv2('rules', 'test', dir, '--battles', '1', '--seed', '1')).stderr
-  assert.match(await warnings(withAssets({ 'art/page.html': '', 'art/sheet.json': '{}' })), /^warning: the asset "page.html" is left out[^\n]*\n(?!warning)/)
-  assert.match(await warnings(withAssets({ 'art/notes.txt': Buffer.alloc(25 * MIB) })), /"notes.txt" is left out: the assets would be too large/)
+test('rules test fails for what is left out', async () => {
+  const errors = dir => serverv2('rules', 'test', dir, '--battles', '1', '--seed', '1').then(() => 'it passes', it => it.stderr)
+  assert.match(await errors(withAssets({ 'art/page.html': '', 'art/sheet.json': '{}' })), /missing:\n  the asset "page.html" is left out[^\n]*\n$/)
+  assert.match(await errors(withAssets({ 'art/notes.txt': Buffer.alloc(25 * MIB) })), /the limit is 24 MiB/)
+  const linked = withAssets({ 'art/card.png': 'x' })
+  symlinkSync(join(linked, 'rules.js'), join(linked, 'art/link.png'))
+  assert.match(await errors(linked), /"link.png" is left out/)
   const manifest = '{"id": "letters", "rules": "rules.js", "look": "look.js", "asset": "art"}'
-  assert.match(await warnings(writeFiles({ 'pack.json': manifest }, withAssets({}))), /"asset" is ignored: did you mean "assets"/)
+  assert.match(await errors(writeFiles({ 'pack.json': manifest }, withAssets({}))), /"asset" is ignored: did you mean "assets"/)
 })
 
 test('assets outside the pack, or too many bytes of them, are rejected', async () => {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { join } from 'node:path'
@@ -136,6 +136,75 @@ test('games are switched all or none, and not by a dry run', async t => {
   assert.ok(dry.uploadedBytes > 0)
   assert.equal(await games(), 'dice* starter- tiles')
   assert.match((await command(['deploy', dice, tiles, '--url', url])).text, /^dice: unchanged, .*\ntiles: unchanged, .*\nnothing to change\n$/)
+})
+
+test('a leak or a silent wrong result is refused with its place, and other problems are warnings', async t => {
+  const { url, games } = await start(t)
+  const deploy = (/** @type {string} */ members) => ['deploy', game('dice', 1, `\n${members}`), '--url', url]
+  // The misuse in each of them hides nothing.
+  const secret = "hasBots: 1, start: (players, tell) => (tell('all', 'TURN_ACTION'), { card: 'ace' }), hidden: state => [state.card]"
+  await assertFails(1, /Player 0 sees what is hidden from them.*'ace'.*at rules\.js/s, deploy(secret))
+  await assertFails(1, /violates an invariant.*at rules\.js:5/s, deploy("invariant: state => (state.isOver ? 'too early' : null)"))
+  const outside = "replicate: 'state', start() { return { id: (cards.last = Math.random()) } }, choose(state) { state.isOver = cards.last }"
+  const rules = `const cards = {}\n${readFileSync(join(game('dice', 1, outside), 'rules.js'), 'utf8')}`
+  await assertFails(1, /depends on other battles.*rules\.js:1 may keep data/s, ['deploy', writePack('dice', rules), '--url', url])
+  assert.equal(await games(), 'starter*')
+  const { code, text } = await command(deploy("timeout() { throw new Error('late') },\nchoose() { throw new Error('never') }"))
+  assert.match(text, /warning: .*The rules throw an exception\n.*never\n +at .*rules\.js:6/)
+  assert.equal(code, 0)
+})
+
+test('a pack is refused if a part of it would be missing, even if the rest is active', async t => {
+  const { url, cli } = await start(t)
+  const dir = withAssets({ 'art/card.png': 'card' })
+  await cli('deploy', dir)
+  for (const [name, contents, message] of /** @type {const} */ ([
+    ['art/castle.glb', Buffer.alloc(25 * MIB), /the limit is 24 MiB/],
+    ['art/castle.fbx', '', /"castle\.fbx" is left out/],
+    ['rulesets/cups/spring.toml', 'id = "spring"', /spring\.toml is left out/],
+  ])) {
+    await assertFails(1, message, ['deploy', writeFiles({ [name]: contents }, dir), '--url', url])
+    rmSync(join(dir, name))
+  }
+})
+
+test('a deployment also switches the games that another has changed during its upload', async t => {
+  const { node, cli } = await start(t)
+  const [cards, dice] = [game('cards', 2), game('dice', 1)]
+  await cli('deploy', game('cards', 1), dice)
+  let other
+  const interfere = async (/** @type {Buffer} */ body) => void (body[1] === STORE && (await (other ??= cli('deploy', game('dice', 2)))))
+  const { games } = await commandsAt(`http://127.0.0.1:${await listen(t, balancer([node], interfere))}`)('deploy', cards, dice)
+  assert.equal(games[1].from, (await other).games[0].to)
+  assert.equal((await cli('deploy', cards, dice)).isChanged, false)
+})
+
+test('a game is found and listed by the id that its author wrote', async t => {
+  const { url, cli } = await start(t)
+  const named = (/** @type {string} */ id) => writeFiles({ 'pack.json': JSON.stringify({ id, rules: 'rules.js' }) }, game('any', 1))
+  await cli('deploy', named('dice'), named('Night market'), named('五子棋'), '--default', 'Night market')
+  assert.equal((await cli('deploy', named(' dice '), named('五子棋\u3000'))).isChanged, false)
+  const { data } = await (await fetch(`${url}/api/v1/games`)).json()
+  assert.deepEqual(data.map(it => it.name).sort(), ['Night market', 'dice', 'starter', '五子棋'])
+  const statusOf = async (/** @type {string} */ path) => (await fetch(`${url}${path}?game=五子棋`)).status
+  assert.deepEqual([await statusOf('/api/v1/rulesets'), await statusOf('/play/api/game')], [200, 200])
+  assert.equal((await cli('games', 'retire', '五子棋')).isChanged, true)
+})
+
+test("the rules and the clients get a rule set's tables in the order of its file", async t => {
+  const { url, cli } = await start(t)
+  const toml = `id = "own"\ndefault = true\n[settings.phases]\ndraw = 1\nattack = 2\n[options]
+width = { type = "integer", default = 9 }\nheight = { type = "integer", default = 7 }`
+  const checks = `start(players, tell, { settings }) {
+    const keys = [...Object.keys(settings), ...Object.keys(settings.phases ?? {})].join()
+    if (keys !== 'phases,width,height,draw,attack') throw new Error(keys)
+    return { keys }
+  }`
+  await cli('deploy', writeFiles({ 'rulesets/own.toml': toml }, game('dice', 1, checks)))
+  const get = async (/** @type {string} */ path) => (await fetch(url + path)).json()
+  for (const { options } of [(await get('/api/v1/rulesets/own')).data, (await get('/play/api/game')).ruleSets[0]]) {
+    assert.deepEqual(Object.keys(options), ['width', 'height'])
+  }
 })
 
 test('a game keeps its name if another had its rules first', async t => {

@@ -78,7 +78,7 @@ test('in production, a directive asks for the output alone', async t => {
 })
 
 test('in production, a warning does not quote what the rules have returned', async t => {
-  const validate = 'validate: ({ words }) => (words.length > 0 ? { answer: words[0] } : undefined),'
+  const validate = 'validate: ({ words }) => (words[0] === "a secret" ? { answer: words[0] } : undefined),'
   const node = await serve(t, 'run', writePack('words', rulesWith('choices').replace('end:', `${validate} end:`)))
   const say = await talk(node)
   await say('a secret')

@@ -35,7 +35,8 @@ test('a new version is refused for a mistake that could decide a game or reveal 
     ['choose(state, seat, word) { state.words.push(word); state.seen = new Set(state.words) }', /a Set at \.seen/],
     ['end: ({ words }) => words.length > 2', /end\(\) must return/],
     ['start: ({ players }) => ({ words: [], size: players.length })', /TypeError[\s\S]*rules\.js:7/],
-    [BROKEN_VALIDATE, /validate\(\) fails for every value[\s\S]*rules\.js:7/],
+    ['validate: () => ({ ok: true })', /validate\(\) must return/],
+    [BROKEN_VALIDATE, /validate\(\) crashed[\s\S]*rules\.js:7/],
   ]) await assert.rejects(activate(members), message)
   await activate("validate: (state, seat, word) => word === 'sesame'")
   await activate('checkTeam: team => (team?.words ? null : "No words"), start: ([{ team }]) => ({ words: team.words })')
@@ -68,7 +69,7 @@ test('neither run nor dev starts a new cluster whose battles would all fail', as
   }
 })
 
-test('a battle in which validate fails for every value ends as a failure, and the log names the line', async t => {
+test('a battle in which validate crashes ends as a failure, and the log names the line', async t => {
   const { url, node, stop } = await startServer({ ...PATIENT, TURN_TIME_LIMIT: '3', PACKS_DIR: writePack('words', rulesWith(BROKEN_VALIDATE)) })
   t.after(() => (closeClients(), stop()))
   const [ann, bob] = [await Client.create(url), await Client.create(url)]
@@ -77,5 +78,5 @@ test('a battle in which validate fails for every value ends as a failure, and th
   await until('the second prompt', () => bob.status.choices.length > 0)
   await assert.rejects(bob.choose('wren'), { code: 'CHOICE_REFUSED' })
   assert.equal((await until('the end', () => ann.status.result)).reason, 'rules_failed')
-  await until('the log line', () => node.lines('fails for every value').some(line => line.includes('rules.js:7')))
+  await until('the log line', () => node.lines('validate()').some(line => line.includes('rules.js:7')))
 })

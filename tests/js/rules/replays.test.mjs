@@ -92,7 +92,9 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
   })
 
   test('show two nodes one battle, and are reported by a replay when it has ended', async t => {
-    const { nodes } = await serve(t, '', startCluster)
+    // A new cluster would refuse the rules if its random players met the counter.
+    const choose = "choose(state, seat, word) { state.words.push(['one', 'win'].includes(word) ? word + (ids += 1) : word) }"
+    const { nodes } = await serve(t, choose, startCluster)
     const players = await writers(nodes[0], nodes[1])
     await meet(players)
     await players[0].choose('one')

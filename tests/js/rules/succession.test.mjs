@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { backend, battle, logIn, start, user } from '../backend.mjs'
 import { checkConfig } from '../config-check.mjs'
-import { clusterNodes } from '../server.mjs'
+import { clusterNodes, writePack } from '../server.mjs'
 import { until } from '../wait.mjs'
 import { rest } from './letters.mjs'
 import { startStudio } from './studio.mjs'
@@ -31,6 +31,23 @@ test('an empty node leaves the database to the cluster that is stopped', async t
   await assert.rejects(empty.start(), REFUSAL)
   assert.equal((await logIn(await node.start(), 'ann')).status, 200)
 })
+
+for (const isRecorded of [true, false]) {
+  test(`ratings stay with their game in a new cluster that begins with another, ${isRecorded ? 'with' : 'without'} the database's record`, async t => {
+    const { node, database, create, takeover } = await startStudio(t)
+    const [ann, letters] = [await user(node, 'ann'), node.env.PACKS_DIR]
+    await node.terminate()
+    const rate = (/** @type {string} */ ruleSet, /** @type {number} */ rating) =>
+      database.sql(`insert into player_elo_ratings (player_id, rule_set_id, elo_rating) values ('${ann.id}', '${ruleSet}', ${rating})`)
+    await Promise.all([rate('casual_standard_ruleset', 1300), rate('dice/casual_standard_ruleset', 1100)])
+    if (!isRecorded) await database.sql("delete from serverv2.requests where key = 'first game'")
+    const dice = writePack('dice', 'export default { start: () => ({}), choices: () => [1], choose() {}, end: () => ({ winner: 0 }) }')
+    const next = await (await create([], { PACKS_DIR: isRecorded ? dice : '', ...(await takeover()) })).start()
+    await next.cli('deploy', dice, letters)
+    const ratingIn = async (/** @type {string} */ game) => (await rest(next, `/elo/player/${ann.id}?game=${game}`)).data.map(it => it.elo_rating)
+    assert.deepEqual([await ratingIn('letters'), await ratingIn('dice')], [[1300], [1100]])
+  })
+}
 
 test('a new cluster that is told to take over keeps bans, blocks, logouts, protected guests, users and results', async t => {
   const { node, database, takeover } = await startStudio(t)

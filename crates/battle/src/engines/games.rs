@@ -7,13 +7,18 @@ use crate::engine::TeamFormat;
 use crate::scripted::pack::stored;
 
 /// Id of the pack that every node has.
-const STARTER: &str = "starter";
+pub const STARTER: &str = "starter";
 
 impl Engines {
     /// Returns the game that a pack's manifest names. Games with the same rules share a pack, which then names one of them.
     /// May block.
     pub fn game_of(&self, pack: &PackRef) -> Option<GameId> {
-        let id = match self.ids.iter().find(|(_, own)| own == pack) {
+        self.id_of(pack).map(|id| GameId::of_pack(&id))
+    }
+
+    /// Like [`Self::game_of`], but returns the id as its author wrote it.
+    pub fn id_of(&self, pack: &PackRef) -> Option<String> {
+        Some(match self.ids.iter().find(|(_, own)| own == pack) {
             Some((id, _)) => id.clone(),
             None if pack.is_scripted() => match self.bundle(pack) {
                 Some(bundle) => bundle.id.clone(),
@@ -23,8 +28,7 @@ impl Engines {
                 TeamFormat::Builtin(data) => data.id.clone(),
                 TeamFormat::Scripted { .. } => return None,
             },
-        };
-        Some(GameId::of_pack(&id))
+        })
     }
 
     /// Whether this is the data pack that is built in.

@@ -126,27 +126,40 @@ impl Engines {
         }
     }
 
-    /// Checks a local pack that no cluster has stored yet. With `plays`, that includes a few random battles. Blocks.
-    pub fn check_new(&self, pack: &PackRef, plays: bool) -> Result<(), PackError> {
-        self.check_local(pack, |engine| if plays { engine.trial() } else { Ok(()) })
+    /// Decides whether a local pack that the cluster has not stored may go live, and returns the warnings. Blocks.
+    pub fn check_new(&self, pack: &PackRef) -> Result<Vec<String>, PackError> {
+        let Some(LocalPack { bundle, dir, .. }) = self.local(pack) else { return Ok(Vec::new()) };
+        let engine = self.load_checked(&bundle)?;
+        pack::check_complete(&dir)?;
+        engine.trial(Some(&dir)).map_err(|it| to_pack_error(&RulesError::thrown(it.text), &bundle))
     }
 
-    /// Checks the pack with which a new cluster starts. Only a mistake that no battle can avoid stops that. Blocks.
+    fn load_checked(&self, bundle: &Arc<Bundle>) -> Result<Arc<ScriptedEngine>, PackError> {
+        let engine = self.load_engine(bundle).and_then(|it| it.check_exports().map(|()| it));
+        engine.map_err(|error| to_pack_error(&error, bundle))
+    }
+
+    /// Fails if the trial of a stored pack shows a mistake for which a cluster leaves battles unrated. Blocks.
+    pub fn check_stored(&self, pack: &PackRef) -> Result<(), PackError> {
+        let Some(engine) = self.get(pack).and_then(|_| self.scripted(pack)) else { return Ok(()) };
+        match engine.trial(None) {
+            Err(it) if it.is_unrated => {
+                Err(to_pack_error(&RulesError::thrown(it.text), engine.bundle()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Like [`Self::check_new`], for a pack that this node offers by itself. It logs the warnings. An author who is
+    /// editing the rules may play them despite the problems of their battles.
     pub fn check_first(&self, pack: &PackRef) -> Result<(), PackError> {
-        self.check_local(pack, ScriptedEngine::trial_of_start)
-    }
-
-    fn check_local(
-        &self,
-        pack: &PackRef,
-        trial: impl FnOnce(&ScriptedEngine) -> Result<(), RulesError>,
-    ) -> Result<(), PackError> {
-        let Some(LocalPack { bundle, .. }) = self.local(pack) else { return Ok(()) };
-        let checked = self.load_engine(&bundle).and_then(|engine| {
-            engine.check_exports()?;
-            trial(&engine)
-        });
-        checked.map_err(|error| to_pack_error(&error, &bundle))
+        if self.is_editing {
+            return self.local(pack).map_or(Ok(()), |it| self.load_checked(&it.bundle).map(drop));
+        }
+        for warning in self.check_new(pack)? {
+            warn!(%pack, warning, "the rules probably contain a mistake");
+        }
+        Ok(())
     }
 
     fn is_initial(&self, pack: &PackRef) -> bool {

@@ -21,7 +21,21 @@ pub type RuleSetFiles = BTreeMap<String, Arc<str>>;
 
 /// Returns the paths of a pack's rule set files, sorted by name.
 pub fn paths(pack: &Path) -> std::io::Result<Vec<PathBuf>> {
-    let entries = match std::fs::read_dir(pack.join(DIR)) {
+    paths_in(&pack.join(DIR))
+}
+
+/// Describes the rule set files that are not read, because they are in a subdirectory.
+pub(crate) fn left_out(pack: &Path) -> Vec<String> {
+    let dirs = std::fs::read_dir(pack.join(DIR)).into_iter().flatten().flatten();
+    let dirs = dirs.filter(|it| !it.file_name().as_encoded_bytes().starts_with(b"."));
+    let files = dirs.filter_map(|it| paths_in(&it.path()).ok()).flatten().take(RULE_SETS_MAX);
+    files
+        .map(|it| format!("the rule set {} is left out: move it to {DIR}/", it.display()))
+        .collect()
+}
+
+fn paths_in(dir: &Path) -> std::io::Result<Vec<PathBuf>> {
+    let entries = match std::fs::read_dir(dir) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries?,
     };

@@ -90,11 +90,11 @@ fn rules_receive_id_and_settings() {
     let own = RuleSets::from_files(&files(&[("cup.toml", text)])).unwrap();
     let settings = json!({"rounds": 3, "ends": "2027-01-31", "bans": ["a"], "fog": {"share": 0.5}});
     assert_eq!(
-        own.get_or_default(Some("cup")).for_rules(),
+        *own.get_or_default(Some("cup")).for_rules(),
         json!({"id": "cup", "settings": settings})
     );
     assert_eq!(
-        own.get_or_default(None).for_rules(),
+        *own.get_or_default(None).for_rules(),
         json!({"id": "casual_standard_ruleset", "settings": {}})
     );
     for number in ["nan", "[inf]", "9007199254740992"] {

@@ -87,11 +87,6 @@ impl Write for HashWriter<'_> {
 
 /// Returns the media type of a file that is served as an asset. No such type can run a script in a page.
 pub fn media_type(name: &str) -> Option<&'static str> {
-    essential_type(name).or_else(|| further_type(name))
-}
-
-/// The types of version 0.4.0, which ignored the others. Only these can make a pack too large.
-fn essential_type(name: &str) -> Option<&'static str> {
     Some(match &*name.rsplit_once('.')?.1.to_ascii_lowercase() {
         "png" => "image/png",
         "jpg" | "jpeg" => "image/jpeg",
@@ -109,12 +104,6 @@ fn essential_type(name: &str) -> Option<&'static str> {
         "m4a" => "audio/mp4",
         "mp4" => "video/mp4",
         "webm" => "video/webm",
-        _ => return None,
-    })
-}
-
-fn further_type(name: &str) -> Option<&'static str> {
-    Some(match &*name.rsplit_once('.')?.1.to_ascii_lowercase() {
         "apng" => "image/apng",
         "bmp" => "image/bmp",
         "ico" => "image/x-icon",
@@ -180,7 +169,7 @@ pub(super) fn list(dir: &Path, is_site: bool) -> Result<Listing, String> {
             } else if name == "node_modules" {
                 found.left_out.insert(
                     path,
-                    "it holds installed packages; copy the files that the look needs",
+                    "it holds installed packages; keep the assets in a directory of their own",
                 );
             } else if kind.is_dir() {
                 dirs.push((path + "/", entry.path()));
@@ -189,19 +178,15 @@ pub(super) fn list(dir: &Path, is_site: bool) -> Result<Listing, String> {
                     .left_out
                     .insert(path, "it is a link or a special file; copy the file instead");
             } else if !is_site && media_type(&name).is_none() {
-                found
-                    .left_out
-                    .insert(path, "its type is not served; bundle it, or rename it to .bin");
+                found.left_out.insert(
+                    path,
+                    "its type is not served; bundle it, rename it to .bin, or move it elsewhere",
+                );
             } else if found.assets.insert(path.clone(), entry.path()).is_some() {
                 return Err(format!(
                     "has two files named {path}, in different forms of Unicode: delete one"
                 ));
             }
-        }
-    }
-    if !is_site && check_size(size_of_all(&found.assets)).is_err() {
-        for (name, _) in found.assets.extract_if(.., |name, _| essential_type(name).is_none()) {
-            found.left_out.insert(name, "the assets would be too large");
         }
     }
     Ok(found)

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serverv2_base::text;
-use serverv2_machine::SeatRange;
+use serverv2_machine::{GameId, SeatRange};
 use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle, SeatCounts, nodejs};
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -108,7 +108,7 @@ fn read_files(dir: &Path, engine: Option<&str>) -> Result<Option<LocalPack>, Pac
     let source = read_named(dir, "rules", &file, FILE_BYTES_MAX)?;
     // The source map is optional. Without it, exceptions refer to lines of the bundle.
     let map = read_text(&locate(dir, &format!("{file}.map")), FILE_BYTES_MAX).ok().map(Into::into);
-    let (id, version) = (manifest.id.clone(), manifest.version.clone());
+    let (id, version) = (manifest.id.trim().to_owned(), manifest.version.clone());
     let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
     let rule_sets = rulesets::read(dir)?;
 
@@ -135,6 +135,10 @@ fn read_files(dir: &Path, engine: Option<&str>) -> Result<Option<LocalPack>, Pac
         bundle = bundle.with_engine(engine);
     }
     RuleSets::from_bundle(&bundle)?;
+    // The list of games takes such a game's name from its bundle.
+    if GameId::of_pack(&bundle.id).as_str() != bundle.id {
+        bundle = bundle.with_own_id();
+    }
     let mut files = AssetFiles::new();
     if manifest.boardgame.is_object() {
         bundle = bundle.with_boardgame(manifest.boardgame.to_string());
@@ -174,6 +178,9 @@ fn seats(value: &serde_json::Value) -> Result<Option<SeatCounts>, PackError> {
 pub fn left_out(dir: &Path) -> Vec<String> {
     let Ok(Some(manifest)) = manifest(dir) else { return Vec::new() };
     let mut lines = Vec::new();
+    if manifest.rules.is_none() {
+        return lines;
+    }
     for (known, is_set) in [
         ("look", manifest.look.is_some()),
         ("assets", !manifest.assets.is_null()),
@@ -197,6 +204,7 @@ pub fn left_out(dir: &Path) -> Vec<String> {
         let form = r#""engine" must be "quickjs", or a major version of Node.js like "node-26""#;
         lines.push(format!("{}: the rules run in QuickJS, because {form}", manifest::FILE));
     }
+    lines.extend(rulesets::dir::left_out(dir));
     let Some(files) = assets_left_out(dir, &manifest) else {
         let is_unused = !manifest.assets.is_null();
         let reason = "\"assets\" is ignored: it must name a directory, and needs a \"look\"";
@@ -218,14 +226,14 @@ fn assets_left_out(dir: &Path, manifest: &RulesManifest) -> Option<BTreeMap<Stri
     Some(listing.unwrap_or_default().without_lfs_pointers().left_out)
 }
 
-/// Fails if the directory is from a clone without Git LFS. A node only warns of that, so that it can start.
+/// Fails if anything is [left out](left_out). A node whose cluster has the pack only warns of that, so that it can start.
 pub fn check_complete(dir: &Path) -> Result<(), PackError> {
-    let Some(manifest) = manifest(dir)? else { return Ok(()) };
-    let mut files = assets_left_out(dir, &manifest).into_iter().flatten();
-    let Some((name, reason)) = files.find(|(_, it)| *it == assets::IS_LFS_POINTER) else {
+    let lines = left_out(dir);
+    if lines.is_empty() {
         return Ok(());
-    };
-    Err(reject(&format!("{}/{name}", manifest.assets.as_str().unwrap_or_default()), reason.into()))
+    }
+    let reason = format!("a part of the pack would be missing:\n  {}", lines.join("\n  "));
+    Err(reject(manifest::FILE, reason))
 }
 
 /// Reads the file that the manifest names under `key`.

@@ -1,10 +1,13 @@
 //! What the routes that read a game share: its engine, and its entry in a list.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_battle::BattleEngine;
+use serverv2_battle::engines::Engines;
 use serverv2_machine::{Game, GameId, Machine, PackRef, Records, RoomView, UnknownGame};
 use tokio::sync::Semaphore;
 use utoipa::ToSchema;
@@ -14,6 +17,10 @@ use super::App;
 /// Anyone can call these routes, so they load one pack at a time.
 static LOADING: Semaphore = Semaphore::const_new(1);
 const LOADING_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The names that have been read from the packs of the offered games, and the length at which they are cut.
+static NAMES: Mutex<BTreeMap<(GameId, PackRef), String>> = Mutex::new(BTreeMap::new());
+const NAME_CHARS_MAX: usize = 256;
 
 /// A game that can be played.
 #[derive(Serialize, ToSchema)]
@@ -31,10 +38,33 @@ pub(crate) struct GameRow {
 
 impl GameRow {
     /// Returns the games that are not retired, ordered by id.
-    pub(crate) fn all(machine: &Machine) -> Vec<Self> {
-        let row = |Game { id, is_default, .. }| Self { name: id.to_string(), id, is_default };
-        machine.games().filter(|game| !game.is_retired).map(row).collect()
+    pub(crate) async fn all(app: &App) -> Vec<Self> {
+        let games = app
+            .cluster
+            .read(|machine, _| machine.games().filter(|it| !it.is_retired).collect::<Vec<_>>())
+            .value;
+        NAMES
+            .lock()
+            .retain(|(id, pack), _| games.iter().any(|it| it.id == *id && it.pack == *pack));
+        let mut rows = Vec::new();
+        for Game { id, pack, is_default, .. } in games {
+            let name = written_id(app, &id, pack).await.unwrap_or_else(|| id.to_string());
+            rows.push(Self { id, name, is_default });
+        }
+        rows
     }
+}
+
+/// Returns the id in a game's `pack.json`, if that may differ from the stored one.
+async fn written_id(app: &App, game: &GameId, pack: PackRef) -> Option<String> {
+    let key = game.may_have_hash().then(|| (game.clone(), pack.clone()))?;
+    if let Some(name) = NAMES.lock().get(&key) {
+        return Some(name.clone());
+    }
+    let id = read_alone(app, move |engines| engines.id_of(&pack)).await?;
+    let name: String = name_of(app, game, &id).chars().take(NAME_CHARS_MAX).collect();
+    NAMES.lock().insert(key, name.clone());
+    Some(name)
 }
 
 /// Returns what players call a game whose pack has this id. Games with the same rules share a pack, which names only one
@@ -50,8 +80,7 @@ pub(crate) fn find_even_retired(
     machine: &Machine,
     name: Option<&str>,
 ) -> Result<Game, UnknownGame> {
-    let retired = || machine.games().find(|game| Some(game.id.as_str()) == name);
-    machine.game(name).or_else(|unknown| retired().ok_or(unknown))
+    name.and_then(|it| machine.game_even_retired(it)).map_or_else(|| machine.game(name), Ok)
 }
 
 /// Returns a game's running battles that strangers may find.
@@ -70,11 +99,20 @@ pub(crate) async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngi
     if app.engines.is_loaded(pack) {
         return app.engines.get(pack);
     }
+    let pack = pack.clone();
+    read_alone(app, move |engines| engines.get(&pack)).await
+}
+
+/// Runs a query that reads a pack, when no other does.
+async fn read_alone<T: Send + 'static>(
+    app: &App,
+    query: impl FnOnce(&Engines) -> Option<T> + Send + 'static,
+) -> Option<T> {
     let permit = tokio::time::timeout(LOADING_TIMEOUT, LOADING.acquire()).await.ok()?.ok()?;
-    let (engines, pack) = (app.engines.clone(), pack.clone());
+    let engines = app.engines.clone();
     let loading = tokio::task::spawn_blocking(move || {
         let _permit = permit;
-        engines.get(&pack)
+        query(&engines)
     });
     loading.await.ok().flatten()
 }

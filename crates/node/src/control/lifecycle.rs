@@ -11,9 +11,10 @@ use axum::{Extension, Json};
 use bytes::Bytes;
 use futures::stream;
 use serde::{Deserialize, Serialize};
+use serverv2_battle::scripted::pack::check_complete;
 use serverv2_config::Secret;
 use serverv2_gateway::health::backups;
-use serverv2_machine::{GameId, PackRef, PacksView};
+use serverv2_machine::{GameId, PackRef, PacksView, SAFEGUARDS_LEVEL};
 use serverv2_raft::BackupError;
 use serverv2_stores::credentials::generated_secret;
 
@@ -94,10 +95,28 @@ pub(super) async fn upgrade(
     State(app): State<Arc<App>>,
     Extension(by): Extension<Operator>,
 ) -> Result<Json<LevelsState>, OperatorError> {
+    check_active_packs(&app).await.map_err(|text| {
+        let text = format!(
+            "after the upgrade, a game's battles would end unrated. Fix and deploy it first: {text}"
+        );
+        OperatorError::new("PACK_UNUSABLE", text)
+    })?;
+    app.settings.check_cluster_secret().map_err(|it| OperatorError::new("SECRET_GUESSABLE", it))?;
     app.cluster.upgrade().await?;
     let levels = levels_state(&app);
     by.record(&app, &format!("the feature level is {}", levels.in_force));
     Ok(Json(levels))
+}
+
+/// Looks for the mistakes in the active rules that only a cluster below [`SAFEGUARDS_LEVEL`] lets pass.
+async fn check_active_packs(app: &App) -> Result<(), String> {
+    if app.cluster.read(|machine, _| machine.level() >= SAFEGUARDS_LEVEL).value {
+        return Ok(());
+    }
+    let (engines, games) = (app.engines.clone(), packs::games::offered(&app.cluster));
+    let check = move || games.iter().try_for_each(|game| engines.check_stored(&game.pack));
+    let checked = tokio::task::spawn_blocking(check).await;
+    checked.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
 /// Request for the pack that `cluster activate-pack` names.
@@ -116,6 +135,9 @@ pub struct FoundPack {
     pub pack: PackRef,
     /// The directory from which it has to be uploaded, if the cluster lacks it.
     pub dir: Option<PathBuf>,
+    /// The problems for which it is not refused.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 pub(super) async fn find_pack(
@@ -124,14 +146,23 @@ pub(super) async fn find_pack(
 ) -> Result<Json<FoundPack>, OperatorError> {
     let Some((game, pack)) = find_scripted_rules(&app, &name).await? else {
         let found = app.engines.find(&name).map_err(|it| OperatorError::new("PACK_UNKNOWN", it))?;
-        return Ok(Json(FoundPack { game: None, pack: found.clone(), dir: None }));
+        return Ok(Json(FoundPack {
+            game: None,
+            pack: found.clone(),
+            dir: None,
+            warnings: Vec::new(),
+        }));
     };
     let local = app.engines.local(&pack).filter(|_| !packs::is_fully_stored(&app.cluster, &pack));
-    let checked = packs::check_if_new(&app.cluster, &app.engines, &pack, true).await;
-    checked.map_err(|text| OperatorError::new("PACK_UNUSABLE", text))?;
+    let unusable = |text| OperatorError::new("PACK_UNUSABLE", text);
+    // A file that is left out does not make it another version.
+    let complete = app.engines.local(&pack).map_or(Ok(()), |it| check_complete(&it.dir));
+    complete.map_err(|error| unusable(error.to_string()))?;
+    let warnings =
+        packs::check_if_new(&app.cluster, &app.engines, &pack).await.map_err(unusable)?;
     // The command has another working directory.
     let dir = local.and_then(|it| std::path::absolute(it.dir).ok());
-    Ok(Json(FoundPack { game, pack, dir }))
+    Ok(Json(FoundPack { game, pack, dir, warnings }))
 }
 
 /// Finds scripted rules by id or digest prefix: first by rescanning the packs directory, then among the packs stored in
@@ -148,7 +179,8 @@ async fn find_scripted_rules(
     let found = rescan.await.map_err(|error| unusable(error.to_string()))?;
     let (found, broken) = found.map_err(|error| unusable(error.to_string()))?;
     let is_match = |id: &str, pack: &PackRef| {
-        id == name || name.len() >= 6 && pack.digest.to_string().starts_with(name)
+        GameId::of_pack(id) == GameId::of_pack(name)
+            || name.len() >= 6 && pack.digest.to_string().starts_with(name)
     };
     let mut found: Vec<_> = found.into_iter().filter(|(id, pack)| is_match(id, pack)).collect();
     found.sort();

@@ -44,14 +44,14 @@ pub(crate) async fn offer_first(cluster: &Cluster, engines: &Engines) -> bool {
         machine.games().find(|game| game.id == first)
     };
     let Some(Game { pack, .. }) = cluster.read(|machine, _| first_game(machine)).value else {
-        return false;
+        return is_named(cluster);
     };
     let command = ask(engines, move |engines| {
         let own = if is_new { engines.own_games() } else { Vec::new() };
         let is_another = |(id, other): &(GameId, PackRef)| {
             let is_version = engines.has_battle_wire(other) && engines.has_battle_wire(&pack);
             let is_sound = || {
-                let checked = engines.check_new(other, false);
+                let checked = engines.check_first(other);
                 checked.inspect_err(|error| warn!(game = %id, %error, "a game in PACKS_DIR is not offered: run `serverv2 rules test` on it")).is_ok()
             };
             !is_version && !engines.is_starter(other) && is_sound()
@@ -68,6 +68,7 @@ pub(crate) async fn offer_first(cluster: &Cluster, engines: &Engines) -> bool {
 /// Applies all of these changes or none.
 pub(crate) async fn change(app: &App, changes: Vec<GameChange>) -> Result<(), UpgradeError> {
     adopt(app).await;
+    super::first::before_change(app, &changes).await?;
     app.cluster.change_games(ChangeGames { changes }).await
 }
 

@@ -6,13 +6,14 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use serverv2_battle::Pack;
 use serverv2_battle::arcadia::team::SKILLS_MAX;
 use serverv2_battle::engine::TeamFormat;
 use serverv2_battle::rulesets::RuleSet;
 use serverv2_machine::{ReportId, RoomView};
+use serverv2_rules::OrderedJson;
 
 use super::transfer;
 use crate::app::App;
@@ -28,6 +29,22 @@ const SPECIES_MAX: usize = 64;
 pub(super) struct GameQuery {
     /// A battle, which keeps the game that it started with.
     battle: Option<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Description {
+    #[serde(flatten)]
+    game: Value,
+    rule_sets: Vec<RuleSetRow>,
+}
+
+/// The options are apart from the rest, because a `Value` would sort them.
+#[derive(Serialize)]
+struct RuleSetRow {
+    #[serde(flatten)]
+    rest: Value,
+    options: OrderedJson,
 }
 
 /// Responds with 404 for an unknown game or battle, and with 503 while the game cannot be loaded.
@@ -76,14 +93,14 @@ pub(super) async fn describe(
     let default = engine.rule_sets().get_or_default(None).id();
     let rule_sets = engine.rule_sets().iter().map(|rule_set| rule_set_row(rule_set, default));
     game["id"] = id.as_str().into();
-    game["games"] = json!(app.cluster.read(|machine, _| GameRow::all(machine)).value);
-    game["ruleSets"] = Value::Array(rule_sets.collect());
+    game["games"] = json!(GameRow::all(&app).await);
     game["hasBots"] = engine.has_bots().into();
     game["hasGuests"] = (app.settings.auth.guests != serverv2_config::GuestAuth::Off).into();
     game["digest"] = pack.digest.to_string().into();
     game["battles"] = Value::Array(battles);
     let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, transfer::REVALIDATE)];
-    let body = game.to_string();
+    let description = Description { game, rule_sets: rule_sets.collect() };
+    let body = serde_json::to_string(&description).unwrap_or_default();
     Ok((headers, transfer::etag(&transfer::hash([&body])), body).into_response())
 }
 
@@ -101,21 +118,21 @@ fn battle_row(room: &RoomView<'_>) -> Value {
     })
 }
 
-fn rule_set_row(rule_set: &RuleSet, default: &str) -> Value {
-    json!({
+fn rule_set_row(rule_set: &RuleSet, default: &str) -> RuleSetRow {
+    let rest = json!({
         "id": rule_set.id(),
         "name": rule_set.name,
         "isDefault": rule_set.id() == default,
         "isBuiltIn": rule_set.is_built_in(),
         "isCorrespondence": rule_set.clocks().is_correspondence(),
         "seats": {"min": rule_set.seating().range.min(), "max": rule_set.seating().range.max()},
-        "options": rule_set.options(),
         "clocks": {
             "turn": rule_set.clocks().turn_s,
             "total": rule_set.clocks().total_s,
             "increment": rule_set.clock_rules().increment_s,
         },
-    })
+    });
+    RuleSetRow { rest, options: rule_set.options_for_clients() }
 }
 
 /// Returns species from which the page can draw a team, each with its first skills and a valid gender.

@@ -71,5 +71,5 @@ impl<const MAY_BE_RETIRED: bool> FromRequestParts<Arc<App>> for AskedGame<MAY_BE
     security(()),
 )]
 pub(super) async fn list(State(app): State<Arc<App>>) -> Response {
-    Success::response(None, app.cluster.read(|machine, _| GameRow::all(machine)).value)
+    Success::response(None, GameRow::all(&app).await)
 }

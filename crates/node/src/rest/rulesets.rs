@@ -6,10 +6,10 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Serialize;
-use serde_json::{Map, Value};
 use serverv2_battle::BattleEngine;
 use serverv2_battle::rulesets::RuleSet;
 use serverv2_machine::{Game, RatingWindow, SeatRange};
+use serverv2_rules::OrderedJson;
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -55,7 +55,7 @@ struct Row<'a> {
     /// The schema of each option that a host may set, by name. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>, nullable = false)]
-    options: Option<&'a Map<String, Value>>,
+    options: Option<OrderedJson>,
     matching_config: Matching,
     /// Present only if players are paired by rating. The same as in `matchingConfig`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -140,7 +140,7 @@ impl<'a> Row<'a> {
             is_correspondence: rule_set.clocks().is_correspondence().then_some(true),
             seats: (range != SeatRange::default())
                 .then(|| SeatCounts { min: range.min(), max: range.max() }),
-            options: Some(rule_set.options()).filter(|it| !it.is_empty()),
+            options: (!rule_set.options().is_empty()).then(|| rule_set.options_for_clients()),
             matching_config: Matching { strategy, elo_config },
             elo_config,
             is_elo_enabled: None,

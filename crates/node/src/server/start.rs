@@ -11,7 +11,7 @@ use serverv2_gateway::health::{
 };
 use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::{EventRate, Gateway, GatewaySettings, emit_batcher};
-use serverv2_machine::{ErasuresView, NodeId, PackRef};
+use serverv2_machine::{ErasuresView, NodeId, PackRef, SAFEGUARDS_LEVEL};
 use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, SpaceConfig, next_poll};
 use serverv2_rules::nodejs;
 use serverv2_service::{COMMIT_TIMEOUT, Service, Stores, erasure};
@@ -45,6 +45,9 @@ pub enum ServerStartError {
     /// The secret for signing tokens is not usable.
     #[error(transparent)]
     Secret(#[from] SecretError),
+    /// `CLUSTER_SECRET` can be guessed.
+    #[error("{0}")]
+    ClusterSecret(String),
     /// The account storage does not match the cluster's, or is unreachable.
     #[error(transparent)]
     Accounts(#[from] OpenAccountsError),
@@ -113,6 +116,10 @@ async fn assemble(
     .await?;
     reports::restore::pause_clocks(&cluster);
     or_shut_down(&cluster, cluster.reach_served_level().await).await?;
+    if cluster.read(|machine, _| machine.level()).value >= SAFEGUARDS_LEVEL {
+        let checked = settings.check_cluster_secret().map_err(ServerStartError::ClusterSecret);
+        or_shut_down(&cluster, checked).await?;
+    }
     let pack_source = Arc::new(cluster.clone());
     let source = Arc::downgrade(&pack_source);
     nodejs::stop_only_for(Box::new(move |bundle| {
@@ -144,6 +151,7 @@ async fn assemble(
     let accounts = opened.accounts;
     let reports = LocalReports::start(&cluster, &engines, opened.database, settings.reports.defer)
         .map_err(ServerStartError::Workers)?;
+    packs::first::on_start(&cluster, &engines, &reports).await;
     // Both must happen before any battle goes on.
     if settings.webhooks.url.is_some() {
         webhooks::roles::sync(&cluster, true).await;

@@ -34,6 +34,7 @@ use crate::accounts::postgres::{Takeover, erase, requirements};
 use crate::accounts::{Database, StoreError, StoreFuture};
 
 mod archive;
+pub(super) mod first_game;
 mod ratings;
 mod read;
 mod repair;

@@ -30,8 +30,13 @@ fn parse_end_reason(reason: &str) -> EndReason {
 
 impl ScriptedBattle {
     pub(super) fn apply_rule_set(&mut self, rule_set: &RuleSet) {
-        self.rule_set =
-            to_raw_value(&rule_set.for_rules_with(self.options.as_deref())).unwrap_or_default();
+        let given = rule_set.for_rules_with(self.options.as_deref());
+        let text = if self.version.keeps_order_of_tables() {
+            to_raw_value(&given)
+        } else {
+            to_raw_value(&*given)
+        };
+        self.rule_set = text.unwrap_or_default();
         self.sides = rule_set.seating().sides.clone();
         self.clocks.rules = rule_set.clock_rules();
         self.clocks.rules.ignores_animations |=
