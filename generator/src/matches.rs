@@ -21,7 +21,28 @@ impl Draw<'_> {
             is_unlisted: self.one_in(2),
             keep_ms: self.or_wrong(self.of([DAY_MS, 30 * DAY_MS]), self.ms()),
             state: self.match_state(),
+            kind: self.for_safeguards(|| self.of([MatchKind::Lobby, MatchKind::Open])),
+            budget: self.for_safeguards(|| Some(self.match_budget())),
         })
+    }
+
+    /// Draws a value of the level with budgets, and sometimes leaves it out, as a node that has yet to apply the raise does.
+    fn for_safeguards<T: Default>(&self, draw: impl FnOnce() -> T) -> Added<T, SAFEGUARDS_LEVEL> {
+        let is_drawn = self.machine.level() >= SAFEGUARDS_LEVEL && !self.one_in(8);
+        Added(if is_drawn { draw() } else { T::default() })
+    }
+
+    fn match_budget(&self) -> MatchBudget {
+        let limit = || self.or_wrong(self.of([1 << 15, 1 << 22, 1 << 22, u64::MAX]), 0);
+        let payer = self.of([None, Some(Payer([1; 8])), Some(Payer([2; 8]))]);
+        MatchBudget { payer, address_bytes: limit(), game_bytes: limit(), cluster_bytes: limit() }
+    }
+
+    pub(crate) fn remove_matches(&self) -> Option<RemoveMatches> {
+        let game = self.pick(self.machine.games())?;
+        let key = || MatchKey::new(&game.id, self.of(MATCH_IDS));
+        let keys = (0..self.size(2, MATCHES_REMOVED_MAX)).map(|_| key()).collect();
+        Some(RemoveMatches { keys, idle_ms: self.of([0, self.ms()]), is_expiry: self.one_in(2) })
     }
 
     fn match_state(&self) -> MatchState {
@@ -56,6 +77,11 @@ impl Draw<'_> {
                 MatchChange::Move { by, after, state: self.match_state(), log }
             }
         };
-        Some(ChangeMatch { key: self.or_wrong(row.key(), MatchKey([0; 16])), change })
+        Some(ChangeMatch {
+            key: self.or_wrong(row.key(), MatchKey([0; 16])),
+            change,
+            budget: self.for_safeguards(|| Some(self.match_budget())),
+            deal: self.for_safeguards(|| self.one_in(2).then(|| self.match_state())),
+        })
     }
 }

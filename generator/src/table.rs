@@ -112,14 +112,10 @@ table! { |d|
         12 RefreshExternalTokens = d.external()?.refresh().map(|refresh| {
             RefreshExternalTokens { player: d.account(d.or_wrong(refresh.player, d.player())), refresh }
         })?;
-        3 ChangeAccess { player: d.player(), change: d.of([
-            AccessChange::AddSecret([d.below(6) as u8; 32]), AccessChange::KeepOnly([d.below(6) as u8; 32], TokenId(d.player().0)),
-            AccessChange::MarkUnproven, AccessChange::RevokeUnproven,
-            AccessChange::Binding(Binding { at: WallTime(d.below(6) as u64), is_undone: d.one_in(2) }),
-        ]) };
+        3 ChangeAccess = d.change_access();
         1 SetOpenGuests { may_exist: d.one_in(2) };
         1 ProtectGuest { player: d.player() };
-        1 ClaimGuest { player: d.account(d.player()), lifetimes: d.lifetimes() };
+        1 ClaimGuest = d.claim();
     }
     Queues {
         9 JoinQueue = d.when(d.machine.level() < CHECKS_LEVEL || d.one_in(3))?.join(d.free_session()?, false);
@@ -176,6 +172,7 @@ table! { |d|
         3 Tick {};
         1 CreateMatch = d.create_match()?;
         6 ChangeMatch = d.change_match()?;
+        1 RemoveMatches = d.remove_matches()?;
     }
     Backend {
         10 StartBattle = d.start_battle()?;

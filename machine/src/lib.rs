@@ -187,9 +187,11 @@ pub use ids::{
 };
 pub use inventory::Inventory;
 pub use levels::{DEFAULTS_LEVEL, FIRST_LEVEL, LATEST_LEVEL, SAFEGUARDS_LEVEL, SERVED_LEVEL_MIN};
+pub use matches::budget::{MatchBudget, MatchTotal, Payer};
 pub use matches::store::{MatchPart, MatchesView};
 pub use matches::{
-    Credential, Match, MatchKey, MatchPosition, MatchRejection, MatchSeat, MatchWebhook, SeatProof,
+    Credential, Match, MatchKey, MatchKind, MatchPosition, MatchRejection, MatchSeat, MatchWebhook,
+    SeatProof,
 };
 pub use networks::{InvalidNetwork, Network};
 pub use nodes::view::{NodeTable, NodeView};

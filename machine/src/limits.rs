@@ -318,6 +318,12 @@ pub const MATCH_LOG_BYTES_MAX: u32 = 8 * 1024 * 1024;
 pub const UNUSED_MATCH_MS: u64 = 24 * 3_600_000;
 /// Maximum number of matches that one tick examines for expiry. The next tick goes on.
 pub const MATCHES_EXPIRED_MAX: usize = 16;
+/// Maximum number of matches that one command removes. A longer list is rejected.
+pub const MATCHES_REMOVED_MAX: usize = 32;
+/// The unit in which a match counts against the limits on bytes.
+pub const MATCH_BLOCK_BYTES: u64 = 4 * 1024;
+/// Maximum number of addresses that pay for one match. What others add counts only for its game and the cluster.
+pub const MATCH_PAYERS_MAX: usize = 128;
 
 /// Maximum number of reports. A new one evicts the oldest, or is not written if that report's battle is still running.
 pub const REPORTS_MAX: u64 = 10_000_000;

@@ -396,6 +396,12 @@ impl Cluster {
         *self.0.space.own.lock()
     }
 
+    /// Returns the space on the disks of this node and of the other live nodes, as far as they have reported it.
+    pub fn disks(&self) -> Vec<DiskSpace> {
+        let own = self.disk_space();
+        self.0.space.peers.lock().iter().copied().chain(own).collect()
+    }
+
     /// Sets the space that the other live nodes have reported.
     pub fn set_peer_disks(&self, disks: Vec<DiskSpace>) {
         *self.0.space.peers.lock() = disks;

@@ -188,7 +188,7 @@ async fn retried_request_is_applied_once_across_nodes() {
     let cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
     let create = |index: usize| {
         let request = Http::post(&cluster.nodes[index], "/api/v1/auth/create-guest");
-        request.header("idempotency-key", "once").send()
+        request.header("idempotency-key", "8e03978e-40d5-43e8-bc93-6894a57f9324").send()
     };
     let (one, two, three) = tokio::join!(create(0), create(1), create(2));
     let id = one.json()["data"]["playerId"].clone();

@@ -99,9 +99,10 @@ async fn idempotency_key_creates_one_guest_for_two_requests() {
     let create = |key: &'static str| {
         Http::post(&server, "/api/v1/auth/create-guest").header("idempotency-key", key).send()
     };
-    let first = create("once").await.json();
-    assert_eq!(create("once").await.json(), first);
-    assert_ne!(create("twice").await.json()["data"]["playerId"], first["data"]["playerId"]);
+    let (once, twice) = ("8e03978e-40d5-43e8-bc93-6894a57f9324", "V1StGXR8_Z5jdHi6B-myT");
+    let first = create(once).await.json();
+    assert_eq!(create(once).await.json(), first);
+    assert_ne!(create(twice).await.json()["data"]["playerId"], first["data"]["playerId"]);
     let bad = create("not a key").await;
     assert_eq!(bad.status, 400, "{bad:?}");
 }

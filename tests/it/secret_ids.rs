@@ -110,7 +110,11 @@ async fn secret_id_lasts_through_binding_recovery_and_unbinding(store: AccountSt
     let create = async |server: &Server| {
         let request = Http::post(server, "/api/v1/auth/create-guest");
         text(
-            &request.header("idempotency-key", "first-try").send().await.json()["data"]["playerId"],
+            &request
+                .header("idempotency-key", "8e03978e-40d5-43e8-bc93-6894a57f9324")
+                .send()
+                .await
+                .json()["data"]["playerId"],
         )
     };
     let first = create(&server).await;

@@ -15,6 +15,7 @@ use serverv2_machine::limits::{
     REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SECRET_IDS_MAX, SESSIONS_MAX,
     SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
+use serverv2_service::matches::ADDRESS_BYTES_MAX;
 use serverv2_service::rules_calls::{CALLS_PER_PACK_MAX, CHECK_WAIT_MAX};
 use serverv2_service::spectators::replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
 
@@ -47,6 +48,8 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("CPU time of a call of its game", time(MATCH_CALL_TIME_MAX), "1 ms", "the move is refused"),
         ("Its moves", count(MATCH_MOVES_MAX), "a few hundred", "further ones are refused"),
         ("Its log", bytes(MATCH_LOG_BYTES_MAX), "200 bytes per move", "further moves are refused"),
+        ("What one IP address stores in all matches", bytes(ADDRESS_BYTES_MAX), "10 to 100 KB for each match of 30 days",
+            "400; its moves are refused. The limit is [lower on a small disk](../boardgame-io.md#space)"),
         ("External id of a player", bytes(EXTERNAL_ID_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),
         ("Reference of a battle", bytes(REFERENCE_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),
         ("Time that one request adds to a clock", time(Duration::from_millis(ADDED_TIME_MAX_MS.into())), "a minute, or a few days", "400 `VALIDATION_ERROR`"),

@@ -26,7 +26,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 const RETRY_DELAY_MS: std::ops::Range<u64> = 40..200;
 /// Maximum number of attempts per request.
 const ATTEMPTS_MAX: usize = 60;
-const REQUEST_ID_LEN: usize = 16;
+const REQUEST_ID_LEN: usize = 32;
 
 /// Result of an operation.
 #[derive(Clone, Debug, PartialEq)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use serverv2_gateway::socketio::visitors::{Events, Visitor};
 use serverv2_service::matches::{
-    Claim, MatchAction, MatchBody, MatchError, MatchEvent, MatchId, MatchInfo, MatchSocket,
+    Caller, Claim, MatchAction, MatchBody, MatchError, MatchEvent, MatchId, MatchInfo, MatchSocket,
     MatchWatch, NewMatch,
 };
 use serverv2_service::sockets::DisconnectReason;
@@ -100,8 +100,9 @@ impl Client {
         let sent_id = sent_id.0.ok_or(MatchError::Unknown)?.to_owned();
         let (visitor, is_replaced) = (self.visitor.clone(), AtomicBool::new(false));
         let socket = Arc::new(Socket { visitor, game: game.clone(), id: sent_id, is_replaced });
+        let from = self.visitor.address;
         let watch = |seat: Option<u8>| {
-            let claim = seat.map(|seat| Claim { seat, credentials: credentials.string() });
+            let claim = seat.map(|seat| Claim { seat, credentials: credentials.string(), from });
             service.watch_match(game.key(&id), claim, is_trusted, socket.clone())
         };
         if self.all.is_dev {
@@ -109,12 +110,17 @@ impl Client {
         }
         let mut watched = watch(player.seat()).await;
         if matches!(watched, Err(MatchError::Unknown)) {
-            if !self.all.may_create(self.visitor.address) {
+            let new = game.new_match((seats.integer(), SEATS_DEFAULT), None, true);
+            // Both come from the lobby, so the match is gone.
+            if credentials.is_truthy() || service.is_drawn(&new.id, &id) {
+                return Err(MatchError::Unknown);
+            }
+            if !self.all.may_create(from) {
                 self.visitor.disconnect(DisconnectReason::Flood);
                 return Ok(());
             }
-            let new = game.new_match((seats.integer(), SEATS_DEFAULT), None, true);
-            service.create_match(NewMatch { id: MatchId::Given(id.clone()), ..new }, None).await?;
+            let new = NewMatch { id: MatchId::Given(id.clone()), is_open: true, ..new };
+            service.create_match(new, Caller { from, retry: None }).await?;
             watched = watch(player.seat()).await;
         }
         if matches!(watched, Err(MatchError::SeatUnknown)) {
@@ -129,7 +135,7 @@ impl Client {
     async fn remove_outdated(&self, game: &Game, id: &str) {
         let (service, key) = (&self.all.service, game.key(id));
         if let Ok(MatchInfo { row, setup_data: None, .. }) = service.find_match(key).await
-            && (row.is_unlisted && row.is_open() && row.pack != game.pack)
+            && (row.is_open() && row.pack != game.pack)
         {
             // After a failure, the next `sync` tries again.
             let _ = service.remove_match(key).await;
@@ -150,7 +156,11 @@ impl Client {
         }
         let payload = action.get("payload").fields();
         let credentials = payload.get("credentials").string();
-        let claim = Claim { seat: player.seat().unwrap_or(u8::MAX), credentials };
+        let claim = Claim {
+            seat: player.seat().unwrap_or(u8::MAX),
+            credentials,
+            from: self.visitor.address,
+        };
         let action = MatchAction {
             kind: action.get("type").display(),
             name: payload.get("type").string(),
@@ -205,7 +215,7 @@ impl Client {
         else {
             return Ok(());
         };
-        let claim = Claim { seat, credentials: credentials.string() };
+        let claim = Claim { seat, credentials: credentials.string(), from: self.visitor.address };
         self.all.service.chat_in_match(game.key(&id.display()), &claim, message).await
     }
 }

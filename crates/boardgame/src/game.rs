@@ -41,7 +41,6 @@ struct Section {
     max_players: Option<i64>,
     origins: Option<Origins>,
     match_ids: Option<MatchIds>,
-    keep_seconds: Option<u64>,
     #[serde(default)]
     site: bool,
 }
@@ -92,6 +91,7 @@ pub(crate) struct Game {
     pub(crate) has_site: bool,
     pub(crate) listing: Listing,
     origins: Vec<Regex>,
+    keep: Option<Duration>,
     section: Section,
 }
 
@@ -111,6 +111,7 @@ impl Game {
             has_site: section.site,
             listing: Listing::default(),
             origins,
+            keep: deployed.keep(),
             section,
         })
     }
@@ -131,7 +132,7 @@ impl Game {
         MatchKey::new(&self.id, id)
     }
 
-    /// Describes a match whose id is drawn. Without a number of players, or with 0, it has `default` seats.
+    /// Describes a lobby's match. Without a number of players, or with 0, it has `default` seats.
     pub(crate) fn new_match(
         &self,
         (players, default): (Option<i64>, usize),
@@ -139,10 +140,13 @@ impl Game {
         is_unlisted: bool,
     ) -> NewMatch {
         let seats = players.filter(|it| *it != 0).map_or(default, |it| it.try_into().unwrap_or(0));
-        let drawn =
-            |it: &MatchIds| MatchId::Drawn { alphabet: it.alphabet.clone(), length: it.length };
-        let id = self.section.match_ids.as_ref().map(drawn).unwrap_or_default();
-        let keep = self.section.keep_seconds.map(Duration::from_secs);
-        NewMatch { game: self.id.clone(), seats, setup_data, is_unlisted, id, keep }
+        let drawn = |MatchIds { alphabet, length }: &MatchIds| MatchId::Drawn {
+            alphabet: alphabet.clone(),
+            length: *length,
+            signed: 0,
+        };
+        let (id, keep) =
+            (self.section.match_ids.as_ref().map(drawn).unwrap_or_default(), self.keep);
+        NewMatch { game: self.id.clone(), seats, setup_data, is_unlisted, is_open: false, id, keep }
     }
 }

@@ -10,7 +10,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderName, StatusCode, Uri};
 use axum::routing::{get, post};
 use percent_encoding::percent_decode_str;
-use serverv2_service::matches::MatchError;
+use serverv2_service::matches::{MatchError, NewMatch};
 
 pub use self::call::BODY_BYTES_MAX;
 use self::call::{Call, Refusal, forbidden, plain};
@@ -111,7 +111,7 @@ fn filter(call: &Call) -> impl Fn(&Listed) -> bool + use<> {
 }
 
 async fn show(call: Call) -> Answer {
-    match call.all.service.find_match(call.key()).await {
+    match call.all.service.find_match(call.key()?).await {
         Ok(info) => Ok(json(metadata(&call.game, &info, "roomID"))),
         Err(MatchError::Unknown) => Err((
             StatusCode::NOT_FOUND,
@@ -133,7 +133,7 @@ async fn create(call: Call) -> Answer {
     let (setup_data, is_unlisted) =
         (body.get("setupData").json(), body.get("unlisted").is_truthy());
     let new = game.new_match((players, SEATS_DEFAULT), setup_data, is_unlisted);
-    let id = call.all.service.create_match(new, call.retry.as_deref()).await;
+    let id = call.all.service.create_match(new, call.caller()).await;
     let id = quote(&id.map_err(|it| call.refusal(it))?);
     Ok(json(object(&[(call.word("gameID", "matchID"), Some(&id))])))
 }
@@ -150,7 +150,7 @@ async fn join(call: Call) -> Answer {
     }
     let (seat, data) =
         ((!player.is_nullish()).then(|| call.seat()), body.get("data").truthy().json());
-    match service.join_match(call.key(), seat, name.display(), data, call.retry.as_deref()).await {
+    match service.join_match(call.key()?, seat, name.display(), data, call.caller()).await {
         Ok((given, credentials)) => {
             let player = seat.and_then(|_| player.json()).unwrap_or_else(|| format!("\"{given}\""));
             Ok(json(object(&[
@@ -159,7 +159,7 @@ async fn join(call: Call) -> Answer {
             ])))
         }
         Err(MatchError::Full) => {
-            let info = service.find_match(call.key()).await.map_err(|it| call.refusal(it))?;
+            let info = service.find_match(call.key()?).await.map_err(|it| call.refusal(it))?;
             let (status, text) = call.refusal(MatchError::Full);
             Err((status, format!("{text} ({})", info.row.seats.len())))
         }
@@ -169,7 +169,7 @@ async fn join(call: Call) -> Answer {
 
 async fn leave(call: Call) -> Answer {
     call.require_player()?;
-    let left = call.all.service.leave_match(call.key(), &call.claim(), call.retry.as_deref()).await;
+    let left = call.all.service.leave_match(call.key()?, &call.claim(), call.caller().retry).await;
     left.map(|()| json(object(&[]))).map_err(|it| call.refusal(it))
 }
 
@@ -185,21 +185,24 @@ async fn update(call: Call) -> Answer {
         (kind, _) => return Err(forbidden(&format!("newName must be a string, got {kind}"))),
     }
     let (name, data) = (name.0.map(|_| name.display()), data.truthy().json());
-    let updated = call.all.service.update_seat(call.key(), &call.claim(), name, data).await;
+    let updated = call.all.service.update_seat(call.key()?, &call.claim(), name, data).await;
     updated.map(|()| json(object(&[]))).map_err(|it| call.refusal(it))
 }
 
 async fn play_again(call: Call) -> Answer {
     call.require_player()?;
     let (service, body) = (&call.all.service, call.body());
-    let last = service.find_match(call.key()).await.map_err(|it| call.refusal(it))?;
+    let last = service.find_match(call.key()?).await.map_err(|it| call.refusal(it))?;
     if last.row.next.is_none() {
         call.count_new_match()?;
     }
     let players = (parse_int(&body.get("numPlayers").display()), last.row.seats.len());
     let setup_data = body.get("setupData").truthy().json().or(last.setup_data);
-    let new = call.game.new_match(players, setup_data, body.get("unlisted").is_truthy());
-    let id = service.play_again(call.key(), &call.claim(), new).await;
+    let (is_open, unlisted) = (last.row.is_open(), body.get("unlisted"));
+    let is_unlisted =
+        unlisted.is_truthy() || is_open || (last.row.is_unlisted && unlisted.is_nullish());
+    let new = NewMatch { is_open, ..call.game.new_match(players, setup_data, is_unlisted) };
+    let id = service.play_again(call.key()?, &call.claim(), new).await;
     let id = quote(&id.map_err(|it| call.refusal(it))?);
     Ok(json(object(&[(call.word("nextRoomID", "nextMatchID"), Some(&id))])))
 }

@@ -92,6 +92,10 @@ pub struct AuthSettings {
     pub rate_assign: u32,
     /// Rate limit for new boardgame.io matches, per client per minute. 0 means no limit.
     pub rate_matches: u32,
+    /// Limit on the bytes of all boardgame.io matches, unless it follows the disks.
+    pub match_bytes_max: Option<u64>,
+    /// Limit on the bytes that one client stores in them, unless it follows the disks. 0 means no limit.
+    pub match_bytes_per_address: Option<u64>,
     /// Whether the operator set `rate_auth`. It then applies alone, without the limits on new guests and per player.
     pub has_explicit_rate_auth: bool,
     /// Whether the operator set `rate_email`. It then applies alone, without the limit per player.

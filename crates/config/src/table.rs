@@ -264,6 +264,14 @@ const CORE: &[Setting] = &[
     row("RATE_LIMIT_MATCHES", "rate-limit-matches", AUTH, ByMode { dev: "0", run: "60" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_matches = n as u32),
         "Rate limit per client IP address for new boardgame.io matches."),
+    row("MATCH_BYTES_MAX", "match-bytes-max", AUTH, Unset("an eighth of the smallest disk"),
+        number(BYTES, 1 << 20, 1_000_000_000_000_000, |s, n| s.auth.match_bytes_max = Some(n)),
+        "Limit on the size of all boardgame.io matches. One game may have half of it. The last quarter of each limit is \
+         kept for running matches."),
+    row("MATCH_BYTES_PER_ADDRESS", "match-bytes-per-address", AUTH,
+        Unset("256 MiB, and less on a small or full disk"),
+        number(BYTES, 0, 1_000_000_000_000_000, |s, n| s.auth.match_bytes_per_address = Some(n)),
+        "Limit on what one client IP address stores in boardgame.io matches. 0 means no limit."),
     row("TRUST_PROXY", "trust-proxy", AUTH, Unset("none"),
         list("IP addresses and networks like 10.0.0.0/8", |s, v| {
             networks(v).map(|v| s.auth.trusted_proxies.networks = v)

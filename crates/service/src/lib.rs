@@ -26,6 +26,7 @@ pub mod matchmaking;
 pub mod private_rooms;
 mod recheck;
 pub mod rematches;
+pub mod retry_keys;
 mod revoked;
 pub mod rules_calls;
 mod serving;
@@ -157,6 +158,7 @@ impl Service {
         tokio::spawn(serving::hold_absent_seats(weak(), delivered.clone()));
         tokio::spawn(recheck::run(weak(), delivered.clone()));
         tokio::spawn(private_rooms::start_due_rooms(weak()));
+        tokio::spawn(matches::apply_keep(weak()));
         tokio::spawn(matches::follow_nodes(weak(), delivered.clone()));
         tokio::spawn(bots::run(weak(), delivered));
         Ok(service)

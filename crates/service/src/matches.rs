@@ -3,16 +3,21 @@
 //!
 //! A socket is shown only what this node has read from the committed state, or has committed itself.
 
+mod budget;
+mod ids;
 mod lobby;
 mod moves;
+mod removal;
 mod watchers;
 
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use serde::Deserialize;
 use serverv2_base::system::random::wall_ms;
 use serverv2_battle::scripted::ScriptedEngine;
 pub use serverv2_battle::scripted::matches::MatchAction;
@@ -22,11 +27,15 @@ use serverv2_machine::{
     Records, Rejection, Reply, ScopedKey, SeatProof,
 };
 pub use serverv2_machine::{Match, MatchKey, MatchSeat};
-use serverv2_raft::ProposeError;
+use serverv2_raft::{ProposeError, log_limited};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-pub use self::lobby::{LISTED_MAX, MatchId, NewMatch};
+pub use self::budget::ADDRESS_BYTES_MAX;
+pub use self::ids::MatchId;
+pub use self::lobby::{Caller, LISTED_MAX, NewMatch};
+pub(crate) use self::removal::apply_keep;
+pub use self::removal::{MatchFilter, Sweep};
 pub use self::watchers::MatchWatch;
 use self::watchers::OpenMatches;
 pub(crate) use self::watchers::follow_nodes;
@@ -36,6 +45,8 @@ use crate::Service;
 const HOLD_MAX: Duration = Duration::from_secs(20);
 /// Delay before something that has failed for want of a leader or a runner is tried again.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// Time for which an idle match is kept, unless its game says otherwise.
+const KEEP: Duration = Duration::from_secs(30 * 24 * 3_600);
 /// Time for which a retired game is served after the last move in any of its matches, in milliseconds.
 const RETIRED_IDLE_MS: u64 = 3_600_000;
 
@@ -95,11 +106,14 @@ pub struct Claim {
     pub seat: u8,
     /// The credentials that the client has sent.
     pub credentials: Option<String>,
+    /// The address that pays for what the client stores.
+    pub from: Option<IpAddr>,
 }
 
 impl Claim {
     fn proof(&self) -> SeatProof {
-        SeatProof { seat: self.seat, credential: self.credentials.as_deref().map(Credential::of) }
+        let credentials = self.credentials.as_deref().filter(|it| !it.is_empty());
+        SeatProof { seat: self.seat, credential: credentials.map(Credential::of) }
     }
 }
 
@@ -186,6 +200,19 @@ pub struct MatchGame {
     pub section: Arc<str>,
 }
 
+impl MatchGame {
+    /// Returns the time for which its idle matches are kept, unless its section is invalid.
+    pub fn keep(&self) -> Option<Duration> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Section {
+            keep_seconds: Option<u64>,
+        }
+        let section: Section = serde_json::from_str(&self.section).ok()?;
+        Some(section.keep_seconds.map_or(KEEP, Duration::from_secs))
+    }
+}
+
 /// What a node keeps in memory about matches.
 #[derive(Default)]
 pub(crate) struct Matches {
@@ -202,6 +229,14 @@ pub(crate) struct Matches {
 /// Gives up a request after [`HOLD_MAX`]. What it has proposed may still be committed.
 async fn held<T>(request: impl Future<Output = Result<T, MatchError>>) -> Result<T, MatchError> {
     timeout(HOLD_MAX, request).await.unwrap_or(Err(MatchError::Unavailable))
+}
+
+/// Tells the operator that a limit on bytes has refused a request. A stock client shows no reason for a refused move.
+fn warn_of_limit(rejection: &Rejection) {
+    use MatchRejection::{AddressFull, ClusterFull, GameFull};
+    if let Rejection::Match(limit @ (AddressFull(_) | GameFull(_) | ClusterFull(_))) = rejection {
+        log_limited!(warn, rejection.code(); %limit, "a match may not grow; run `serverv2 matches remove`, or raise the limit");
+    }
 }
 
 impl Service {
@@ -277,12 +312,15 @@ impl Service {
         loop {
             match self.cluster.submit(request, command.clone(), key.clone()).await {
                 Ok(committed) => {
-                    let Reply::InMatch(reply) = committed.outcome? else {
+                    let Reply::InMatch(reply) = committed.outcome.inspect_err(warn_of_limit)?
+                    else {
                         return Err(Rejection::KeyReused);
                     };
                     return Ok(reply);
                 }
-                Err(ProposeError::Rejected(rejection)) => return Err(rejection),
+                Err(ProposeError::Rejected(rejection)) => {
+                    return Err(rejection).inspect_err(warn_of_limit);
+                }
                 Err(ProposeError::TooLarge) => return Err(MatchRejection::TooLarge.into()),
                 Err(ProposeError::Stopped) => return Err(Rejection::StaleIncarnation),
                 Err(ProposeError::Busy | ProposeError::Unknown) => sleep(RETRY_DELAY).await,

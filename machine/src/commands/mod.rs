@@ -163,6 +163,7 @@ table::commands! {
         ChangeGames => Done,
         CreateMatch => InMatch,
         ChangeMatch => InMatch,
+        RemoveMatches => Swept,
     }
 }
 

@@ -1,27 +1,28 @@
-//! The commands that create and change a match.
+//! The commands that create, change and remove matches.
 
 use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::budget::{MatchBudget, Usage};
 use super::store::{MatchPart, MatchWriter, MatchesView};
 use super::{
-    Credential, Match, MatchKey, MatchPosition, MatchRejection, MatchSeat, MatchWebhook, Presence,
-    SeatProof,
+    Credential, Match, MatchKey, MatchKind, MatchPosition, MatchRejection, MatchSeat, MatchWebhook,
+    Presence, SeatProof,
 };
-use crate::applied::InMatch;
+use crate::applied::{InMatch, Swept};
 use crate::battles::input::PackRef;
-use crate::codec::Blob;
+use crate::codec::{Added, Blob};
 use crate::commands::CommandHandler;
 use crate::effect::Effect;
 use crate::erasures;
 use crate::ids::{GameId, RequestId};
-use crate::levels::DEFAULTS_LEVEL;
+use crate::levels::{DEFAULTS_LEVEL, SAFEGUARDS_LEVEL};
 use crate::limits::{
     MATCH_ID_BYTES_MAX, MATCH_LOG_BYTES_MAX, MATCH_MOVES_MAX, MATCH_SEAT_TEXTS_BYTES_MAX,
-    MATCH_SEATS_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX, RESULT_BYTES_MAX,
-    STEP_RESULT_BYTES_MAX,
+    MATCH_SEATS_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX, MATCHES_REMOVED_MAX,
+    RESULT_BYTES_MAX, STEP_RESULT_BYTES_MAX,
 };
 use crate::packs::PacksView;
 use crate::records::{self, Counter};
@@ -71,6 +72,10 @@ pub struct CreateMatch {
     pub keep_ms: u64,
     /// Its first state.
     pub state: MatchState,
+    /// Who may act for its seats.
+    pub kind: Added<MatchKind, SAFEGUARDS_LEVEL>,
+    /// The limits on its bytes.
+    pub budget: Added<Option<MatchBudget>, SAFEGUARDS_LEVEL>,
 }
 
 impl CommandHandler for CreateMatch {
@@ -78,6 +83,10 @@ impl CommandHandler for CreateMatch {
     const KIND: u8 = 115;
     const LEVEL: u32 = DEFAULTS_LEVEL;
     const IS_LARGE: bool = true;
+
+    fn required_level(&self) -> u32 {
+        Self::LEVEL.max(self.kind.layout()).max(self.budget.layout())
+    }
 
     fn apply(
         &self,
@@ -122,13 +131,20 @@ impl CommandHandler for CreateMatch {
             keep_ms: self.keep_ms,
             expires: ctx.now,
             indexed: (ctx.now, ctx.wall),
+            kind: self.kind,
+            usage: Added(None),
         };
+        let (state, setup_data) = (&self.state.bytes.0, self.setup_data.as_deref().unwrap_or(""));
+        if let Some(budget) = &*self.budget {
+            *row.usage = Some(Usage::new((state.len() + setup_data.len()) as u64));
+            row.pay(ctx.records, budget, state.len())?;
+        }
         row.postpone_expiry(ctx.now, false);
         let mut writer = MatchWriter(ctx.records, key);
         writer.insert(&mut row);
-        writer.put_part(MatchPart::State, &self.state.bytes.0);
-        writer.put_part(MatchPart::InitialState, &self.state.bytes.0);
-        writer.put_part(MatchPart::SetupData, self.setup_data.as_deref().unwrap_or("").as_bytes());
+        writer.put_part(MatchPart::State, state);
+        writer.put_part(MatchPart::InitialState, state);
+        writer.put_part(MatchPart::SetupData, setup_data.as_bytes());
         announce(machine, ctx, &row, false);
         ctx.emit(Effect::MatchChanged { key });
         Ok(reply)
@@ -164,12 +180,53 @@ pub struct ChangeMatch {
     pub key: MatchKey,
     /// The change.
     pub change: MatchChange,
+    /// The limits on what a join, an update or a move adds.
+    pub budget: Added<Option<MatchBudget>, SAFEGUARDS_LEVEL>,
+    /// A new first state, so that a seat's next holder gets secrets that nobody has seen. Before the first move, a leave
+    /// takes it, and so does the join that gives an open match a lobby.
+    pub deal: Added<Option<MatchState>, SAFEGUARDS_LEVEL>,
+}
+
+impl ChangeMatch {
+    /// Returns the command without a budget or a deal.
+    pub fn new(key: MatchKey, change: MatchChange) -> Self {
+        Self { key, change, budget: Added(None), deal: Added(None) }
+    }
+
+    /// Returns the match, if the request may act for its seat.
+    fn authorised(&self, matches: MatchesView<'_>) -> Result<Match, MatchRejection> {
+        let mut row = matches.get(self.key).ok_or(MatchRejection::Unknown)?;
+        // The kind of an older match shows once it has a holder or a move. Replays have no budget, and leave it unknown.
+        if self.budget.is_some() && *row.kind == MatchKind::Unknown {
+            *row.kind = match (row.is_open(), row.moves) {
+                (false, _) => MatchKind::Lobby,
+                (true, 1..) => MatchKind::Open,
+                (true, 0) => MatchKind::Unknown,
+            };
+        }
+        let is_anybodys = *row.kind == MatchKind::Unknown && !row.has_holder();
+        match self.change.proof().map(|proof| row.authorise(proof)) {
+            Some(Err(MatchRejection::Credentials)) if is_anybodys => Ok(row),
+            outcome => outcome.transpose().map(|_| row),
+        }
+    }
+
+    /// Pays for what a join or an update has added.
+    fn pay_for_seats(
+        &self,
+        ctx: &mut ApplyContext<'_>,
+        row: &mut Match,
+    ) -> Result<(), MatchRejection> {
+        let Some(budget) = &*self.budget else { return Ok(()) };
+        let state = MatchesView::new(ctx.records).part(self.key, MatchPart::State);
+        row.pay(ctx.records, budget, state.map_or(0, |it| it.len()))
+    }
 }
 
 /// A change to a match. Append-only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MatchChange {
-    /// Takes a seat. Credentials that have a seat already get that one again.
+    /// Takes a seat. Credentials that have a seat already get that one again. An open match gets a lobby, unless it has begun.
     Join {
         /// The seat, or `None` for the first free one.
         seat: Option<u8>,
@@ -180,7 +237,7 @@ pub enum MatchChange {
         /// The site's data about the player, as JSON.
         data: Option<Arc<str>>,
     },
-    /// Frees a seat. The last player to leave removes the match.
+    /// Frees a seat. The last player to leave removes the match, unless it is open.
     Leave(SeatProof),
     /// Replaces a seat's name, data or both.
     Update {
@@ -261,6 +318,7 @@ impl Match {
         (key, after): (MatchKey, MatchPosition),
         state: &MatchState,
         Blob(log): &Blob,
+        budget: Option<&MatchBudget>,
     ) -> Result<(), Rejection> {
         if after != self.position() {
             return Err(Rejection::StaleInput);
@@ -270,13 +328,28 @@ impl Match {
         if self.moves >= MATCH_MOVES_MAX || log_bytes > MATCH_LOG_BYTES_MAX {
             return Err(MatchRejection::LogFull.into());
         }
-        let mut writer = MatchWriter(ctx.records, key);
-        writer.put_part(MatchPart::State, &state.bytes.0);
-        writer.append_log(self.log_bytes, log);
         (self.moves, self.log_bytes, self.updated) = (self.moves + 1, log_bytes, ctx.wall);
         self.gameover.clone_from(&state.gameover);
         self.postpone_expiry(ctx.now, true);
+        if let Some(budget) = budget {
+            self.pay(ctx.records, budget, state.bytes.0.len())?;
+        }
+        let mut writer = MatchWriter(ctx.records, key);
+        writer.put_part(MatchPart::State, &state.bytes.0);
+        writer.append_log(after.log_bytes, log);
         Ok(())
+    }
+
+    /// Replaces the first state. With another serial, a move on the earlier one is stale, and each socket gets a `sync`.
+    fn deal_again(&mut self, ctx: &mut ApplyContext<'_>, key: MatchKey, state: &MatchState) {
+        self.serial = self.serial.wrapping_add(1);
+        self.gameover.clone_from(&state.gameover);
+        let mut writer = MatchWriter(ctx.records, key);
+        writer.put_part(MatchPart::State, &state.bytes.0);
+        writer.put_part(MatchPart::InitialState, &state.bytes.0);
+        if let Some(usage) = &mut *self.usage {
+            usage.fixed_bytes = Usage::read_fixed_bytes(MatchesView::new(ctx.records), key);
+        }
     }
 }
 
@@ -299,14 +372,22 @@ impl CommandHandler for ChangeMatch {
     const LEVEL: u32 = DEFAULTS_LEVEL;
     const IS_LARGE: bool = true;
 
+    fn required_level(&self) -> u32 {
+        let own = Self::LEVEL.max(self.budget.layout()).max(self.deal.layout());
+        match &self.change {
+            MatchChange::PlayAgain(_, next) => own.max(next.required_level()),
+            _ => own,
+        }
+    }
+
     fn apply(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<InMatch, Rejection> {
-        let key = self.key;
-        let mut row = MatchesView::new(ctx.records).get(key).ok_or(MatchRejection::Unknown)?;
-        self.change.proof().into_iter().try_for_each(|proof| row.authorise(proof))?;
+        let (key, mut row) = (self.key, self.authorised(MatchesView::new(ctx.records))?);
+        let deal = self.deal.as_ref().filter(|_| row.moves == 0);
+        deal.map(MatchState::check).transpose()?;
         let (mut reply, mut is_removed) = (InMatch { id: row.id.clone(), seat: None }, false);
         match &self.change {
             MatchChange::Join { seat, credential, name, data } => {
@@ -314,19 +395,35 @@ impl CommandHandler for ChangeMatch {
                 if reply.seat.is_some() {
                     return Ok(reply);
                 }
+                let deal = deal.filter(|_| row.is_open());
+                if deal.is_some() {
+                    *row.kind = MatchKind::Lobby;
+                    row.seats.iter_mut().for_each(|it| (it.name, it.data) = (None, None));
+                } else if *row.kind == MatchKind::Open {
+                    return Err(MatchRejection::NoLobby.into());
+                }
                 let seat = row.free_seat(*seat)?;
                 row.describe(seat, Some(name), data.as_ref())?.credential = Some(*credential);
+                self.pay_for_seats(ctx, &mut row)?;
+                if let Some(state) = deal {
+                    row.deal_again(ctx, key, state);
+                }
                 row.postpone_expiry(ctx.now, true);
                 reply.seat = Some(seat);
             }
             MatchChange::Leave(by) => {
                 let seat = row.describe(by.seat, None, None)?;
                 (seat.name, seat.credential) = (None, None);
-                is_removed = row.seats.iter().all(|it| it.name.is_none());
+                let is_empty = row.seats.iter().all(|it| it.name.is_none());
+                is_removed = is_empty && *row.kind != MatchKind::Open;
+                if let Some(state) = deal.filter(|_| !is_removed) {
+                    row.deal_again(ctx, key, state);
+                }
                 records::count(ctx.records, Counter::MatchDeletions, 1);
             }
             MatchChange::Update { by, name, data } => {
                 row.describe(by.seat, name.as_ref(), data.as_ref())?;
+                self.pay_for_seats(ctx, &mut row)?;
             }
             MatchChange::PlayAgain(_, next) => {
                 if let Some(id) = row.next {
@@ -337,7 +434,7 @@ impl CommandHandler for ChangeMatch {
             }
             MatchChange::Move { after, state, log, .. } => {
                 let is_end = row.gameover.is_none() && state.gameover.is_some();
-                row.store_move(ctx, (key, *after), state, log)?;
+                row.store_move(ctx, (key, *after), state, log, self.budget.as_ref())?;
                 if is_end {
                     announce(machine, ctx, &row, true);
                 }
@@ -379,5 +476,48 @@ impl fmt::Display for ChangeMatch {
             MatchChange::Connected(seats) => write!(f, "connected {seats:#b}"),
             MatchChange::Remove => f.write_str("remove"),
         }
+    }
+}
+
+/// Removes matches. The reply counts those that existed and were idle for long enough.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemoveMatches {
+    /// Up to [`MATCHES_REMOVED_MAX`] matches.
+    pub keys: Vec<MatchKey>,
+    /// A match stays if somebody has joined or moved within this many milliseconds.
+    pub idle_ms: u64,
+    /// Whether they count as expired. Otherwise the nodes are asked to scrub their files.
+    pub is_expiry: bool,
+}
+
+impl CommandHandler for RemoveMatches {
+    const POSITION: u32 = 104;
+    const KIND: u8 = 117;
+    const LEVEL: u32 = SAFEGUARDS_LEVEL;
+
+    fn apply(&self, _: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
+        if self.keys.len() > MATCHES_REMOVED_MAX {
+            return Err(MatchRejection::TooLarge.into());
+        }
+        let mut affected = 0;
+        for &key in &self.keys {
+            let row = MatchesView::new(ctx.records).get(key);
+            let Some(row) = row.filter(|it| it.idle_ms(ctx.now) >= self.idle_ms) else { continue };
+            MatchWriter(ctx.records, key).remove(&row);
+            ctx.emit(Effect::MatchChanged { key });
+            affected += 1;
+        }
+        if self.is_expiry {
+            records::count(ctx.records, Counter::MatchDeletions, affected.into());
+        } else if affected > 0 {
+            erasures::request_scrub(ctx.records, false);
+        }
+        Ok(Swept { affected, next: None })
+    }
+}
+
+impl fmt::Display for RemoveMatches {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "remove-matches {} idle={}ms", self.keys.len(), self.idle_ms)
     }
 }

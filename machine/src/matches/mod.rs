@@ -2,7 +2,9 @@
 //!
 //! A match has no room and no owner, and exists only in the records (`store.rs`). Any node may run a move on the stored
 //! state. Its command names the [`MatchPosition`] that it has started from, so of two such moves only the first applies.
+//! `budget.rs` bounds what anonymous clients store.
 
+pub(crate) mod budget;
 pub(crate) mod commands;
 pub(crate) mod store;
 
@@ -12,9 +14,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use self::budget::Usage;
 use crate::battles::input::PackRef;
 use crate::clock::{LogTime, WallTime};
+use crate::codec::Added;
 use crate::ids::{GameId, Incarnation, NodeId};
+use crate::levels::SAFEGUARDS_LEVEL;
 use crate::limits::UNUSED_MATCH_MS;
 use crate::state::Machine;
 
@@ -66,6 +71,18 @@ pub struct MatchPosition {
     pub moves: u32,
     /// Length of the log.
     pub log_bytes: u32,
+}
+
+/// Who may act for the seats of a match. Append-only.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MatchKind {
+    /// The feature level at its creation did not record this.
+    #[default]
+    Unknown,
+    /// Only the holder of a seat, and nobody for a free one.
+    Lobby,
+    /// Any client without credentials, because its site has no lobby.
+    Open,
 }
 
 /// A seat of a match.
@@ -128,6 +145,8 @@ pub struct Match {
     expires: LogTime,
     /// Its times in the two indexes. They trail `expires` and `updated`, so that most moves write neither index.
     indexed: (LogTime, WallTime),
+    kind: Added<MatchKind, SAFEGUARDS_LEVEL>,
+    usage: Added<Option<Usage>, SAFEGUARDS_LEVEL>,
 }
 
 impl Match {
@@ -141,16 +160,35 @@ impl Match {
         MatchPosition { serial: self.serial, moves: self.moves, log_bytes: self.log_bytes }
     }
 
-    /// Checks that a request may act for its seat. While no seat has credentials, anybody may.
+    /// Checks that a request may act for its seat. Credentials are never those of an open match: they belong to one that
+    /// is gone, whose player must not be dealt a hand that everybody can read.
     pub fn authorise(&self, proof: SeatProof) -> Result<(), MatchRejection> {
         let seat = self.seats.get(usize::from(proof.seat)).ok_or(MatchRejection::SeatUnknown)?;
-        let is_holder = seat.credential.is_some() && seat.credential == proof.credential;
-        (is_holder || self.is_open()).then_some(()).ok_or(MatchRejection::Credentials)
+        let is_allowed = match seat.credential {
+            Some(_) => seat.credential == proof.credential,
+            None => {
+                self.is_open() && (proof.credential.is_none() || self.kind.0 != MatchKind::Open)
+            }
+        };
+        is_allowed.then_some(()).ok_or(MatchRejection::Credentials)
     }
 
-    /// Returns whether no seat has credentials.
+    /// Returns whether it has no lobby, so that anybody may act for any seat. Only a lobby creates a listed match.
     pub fn is_open(&self) -> bool {
-        self.seats.iter().all(|seat| seat.credential.is_none())
+        match *self.kind {
+            MatchKind::Unknown => self.is_unlisted && !self.has_holder(),
+            kind => kind == MatchKind::Open,
+        }
+    }
+
+    fn has_holder(&self) -> bool {
+        self.seats.iter().any(|seat| seat.credential.is_some())
+    }
+
+    /// Returns the log time since its last join or move, or else since its creation.
+    pub fn idle_ms(&self, now: LogTime) -> u64 {
+        let kept_ms = self.kept_ms(self.moves > 0 || self.has_holder());
+        now.0.saturating_sub(self.expires.0.saturating_sub(kept_ms))
     }
 
     /// Returns whether each seat has a socket on a live process, or `None` if it has never had one.
@@ -167,10 +205,14 @@ impl Match {
         own.map_or(0, |it| it.seats)
     }
 
-    /// Starts the time until its expiry again. A match that nobody has used has less.
+    /// Starts the time until its expiry again.
     fn postpone_expiry(&mut self, now: LogTime, is_used: bool) {
-        let ms = if is_used { self.keep_ms } else { self.keep_ms.min(UNUSED_MATCH_MS) };
-        self.expires = now.plus_ms(ms);
+        self.expires = now.plus_ms(self.kept_ms(is_used));
+    }
+
+    /// Returns the time for which it may be idle. A match that nobody has used has less.
+    fn kept_ms(&self, is_used: bool) -> u64 {
+        if is_used { self.keep_ms } else { self.keep_ms.min(UNUSED_MATCH_MS) }
     }
 }
 
@@ -204,6 +246,20 @@ pub enum MatchRejection {
     /// The limit on stored matches has been reached.
     #[error("the server has too many matches")]
     MatchesFull,
+    /// The client's address has reached this limit, in bytes.
+    #[error("this address has reached its limit of {0} bytes in matches (MATCH_BYTES_PER_ADDRESS)")]
+    AddressFull(u64),
+    /// The game's matches are at or near this limit, in bytes.
+    #[error("this game's matches are near their limit of {0} bytes (half of MATCH_BYTES_MAX)")]
+    GameFull(u64),
+    /// The cluster's matches are at or near this limit, in bytes.
+    #[error(
+        "the server's matches are near their limit of {0} bytes (MATCH_BYTES_MAX, or a full disk)"
+    )]
+    ClusterFull(u64),
+    /// Nobody can join the match, because it is being played without a lobby.
+    #[error("the match has begun without a lobby")]
+    NoLobby,
 }
 
 impl MatchRejection {
@@ -218,6 +274,10 @@ impl MatchRejection {
             Self::TooLarge => "MATCH_TOO_LARGE",
             Self::LogFull => "MATCH_LOG_FULL",
             Self::MatchesFull => "MATCHES_FULL",
+            Self::AddressFull(_) => "MATCH_ADDRESS_FULL",
+            Self::GameFull(_) => "MATCH_GAME_FULL",
+            Self::ClusterFull(_) => "MATCH_CLUSTER_FULL",
+            Self::NoLobby => "MATCH_NO_LOBBY",
         }
     }
 }

@@ -115,6 +115,23 @@ impl<'a> MatchesView<'a> {
         found.filter_map(|(key, _)| index_entry(&key)).map(|(at, key)| (WallTime(at), key))
     }
 
+    /// Iterates in the opposite order to [`Self::latest`], starting after one of its items.
+    pub fn oldest(
+        self,
+        game: &GameId,
+        is_unlisted: bool,
+        after: Option<(WallTime, MatchKey)>,
+    ) -> impl Iterator<Item = (WallTime, MatchKey)> + use<'a> {
+        let prefix = listing_prefix(game, is_unlisted);
+        let (first, to) = KeyKind::MATCH_LISTING.span(&[&prefix]);
+        let from = after.map_or(first, |(at, key)| {
+            KeyKind::MATCH_LISTING.key(&[&prefix, &at.0.to_be_bytes(), &key.0])
+        });
+        let found = self.0.range(&from, &to, Order::Ascending);
+        let found = found.filter_map(|(key, _)| index_entry(&key));
+        found.map(|(at, key)| (WallTime(at), key)).filter(move |it| Some(*it) != after)
+    }
+
     /// Returns the log time at which the next match may expire.
     pub(crate) fn next_due(self) -> Option<LogTime> {
         (self.count() > 0).then(|| self.by_due().next())?.map(|(at, _)| at)
@@ -177,6 +194,7 @@ impl MatchWriter<'_> {
         chunks.into_iter().chain(indexes).for_each(|key| self.0.set(key, None));
         PacksWriter(self.0).count_correspondence(&row.pack, -1);
         records::count(self.0, Counter::Matches, -1);
+        row.refund(self.0);
     }
 
     fn mark(&mut self, key: Vec<u8>) {

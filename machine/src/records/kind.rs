@@ -163,11 +163,13 @@ impl KeyKind {
     pub(crate) const MATCH_DUE: Self = Self::new(b'?', NUMBER_KEY + MATCH_KEY);
     /// Matches, by the hash of their game, whether they are unlisted, and the wall time of their last move.
     pub(crate) const MATCH_LISTING: Self = Self::new(b'@', 16 + 1 + NUMBER_KEY + MATCH_KEY);
+    /// The bytes of matches, by [`MatchTotal`](crate::MatchTotal).
+    pub(crate) const MATCH_BYTES: Self = Self::new(b';', 1 + 8);
     /// Values that exist once, by [`Single`](super::Single).
     pub(crate) const SINGLE: Self = Self::new(b'z', 1);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 77] = [
+    pub(crate) const ALL: [Self; 78] = [
         Self::RESULT,
         Self::RESULT_ID,
         Self::PLAYER_RESULT,
@@ -188,6 +190,7 @@ impl KeyKind {
         Self::ASSIGNMENT_KEY,
         Self::TIMER,
         Self::HOLIDAY,
+        Self::MATCH_BYTES,
         Self::LINK,
         Self::LINK_ORDER,
         Self::MATCH,

@@ -72,7 +72,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 19] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 22] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -89,8 +89,11 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 19] {
         ("entries-1-level-12-assets.txt", assets::entries_with_assets()),
         ("entries-1-level-15-epochs.txt", epochs::awaiting_entries()),
         ("entries-1-level-15-guests.txt", guests::entries()),
+        ("entries-1-level-16-logins.txt", guests::handover_entries()),
         ("entries-1-level-15-games.txt", games::entries()),
+        ("entries-1-level-16-games.txt", games::entries_with_first()),
         ("entries-1-level-15-matches.txt", matches::entries()),
+        ("entries-1-level-16-matches.txt", matches::entries_with_budgets()),
         ("entries-1-level-15-witnesses.txt", witnesses::entries()),
         ("entries-1-level-13.txt", backend::entries()),
     ]
@@ -106,7 +109,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 104);
+    assert_eq!(kinds.len(), 105);
 }
 
 #[test]
@@ -132,7 +135,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 20] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 21] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -152,6 +155,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 20] {
         ("snapshot-level-15-guests.txt", guests::state()),
         ("snapshot-level-15-games.txt", games::state()),
         ("snapshot-level-15-matches.txt", matches::state()),
+        ("snapshot-level-16-matches.txt", matches::state_with_budgets()),
         ("snapshot-level-15-witnesses.txt", witnesses::state()),
         ("snapshot-level-14.txt", owners::state()),
     ]
@@ -167,7 +171,7 @@ fn state_with_stored_logins() -> (Machine, MemoryRecords) {
         NodeUp { packs: Vec::new(), level: 10, grace_ms: 0 }.into(),
         RaiseLevel { level: 10 }.into(),
         CreatePlayer { player, name: "ann".into() }.into(),
-        RefreshTokens { player, token, remaining_ms, lifetimes }.into(),
+        RefreshTokens::new((player, token), remaining_ms, lifetimes, 1).into(),
         RevokeToken { token: other, remaining_ms }.into(),
     ];
     let proposals =
@@ -375,7 +379,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
         let reply = apply(1, None, CreateGuestWithTokens { guest, lifetimes: LIFETIMES }.into());
         let Ok(Reply::Issued(Issued { player, pair })) = reply.outcome else { panic!("{reply}") };
         let (player, token, lifetimes) = (player.id, pair.refresh, LIFETIMES);
-        apply(1, None, RefreshTokens { player, token, remaining_ms: 7, lifetimes }.into());
+        apply(1, None, RefreshTokens::new((player, token), 7, lifetimes, 1).into());
         if name == "gus" {
             apply(1, None, RevokeToken { token: pair.access, remaining_ms: 7 }.into());
         }

@@ -1,9 +1,9 @@
 //! Fixtures for matches of boardgame.io games, from feature level 15 on.
 
 use serverv2_machine::{
-    Blob, ChangeMatch, Command, CreateMatch, Credential, Entry, GameId, Machine, MatchChange,
-    MatchKey, MatchPosition, MatchState, MemoryRecords, NodeUp, OfferGames, RaiseLevel, SeatProof,
-    SetWebhooks,
+    Added, Blob, ChangeMatch, Command, CreateMatch, Credential, Entry, GameId, Machine,
+    MatchBudget, MatchChange, MatchKey, MatchKind, MatchPosition, MatchState, MemoryRecords,
+    NodeUp, OfferGames, Payer, RaiseLevel, RemoveMatches, SeatProof, SetWebhooks,
 };
 
 use crate::{proposal, scripted_pack, scripted_state_with};
@@ -24,9 +24,10 @@ fn commands() -> [(&'static str, Command); 9] {
         is_unlisted: true,
         keep_ms: 1_000_000,
         state: state(None),
+        kind: Added::default(),
+        budget: Added(None),
     };
-    let change =
-        |id, change| Command::from(ChangeMatch { key: MatchKey::new(&game(), id), change });
+    let change = |id, change| Command::from(ChangeMatch::new(MatchKey::new(&game(), id), change));
     let (credential, data) = (Credential([9; 32]), Some("1".into()));
     let by = SeatProof { seat: 1, credential: Some(credential) };
     let after = MatchPosition { serial: 7, moves: 0, log_bytes: 0 };
@@ -47,20 +48,54 @@ fn commands() -> [(&'static str, Command); 9] {
     ]
 }
 
+/// Returns the commands and fields of level 16.
+fn commands_with_budgets() -> [(&'static str, Command); 3] {
+    let [(_, Command::CreateMatch(create)), (_, Command::ChangeMatch(join)), ..] = commands()
+    else {
+        unreachable!("the list starts with these")
+    };
+    let payer = Some(Payer([4; 8]));
+    let budget =
+        MatchBudget { payer, address_bytes: 1 << 20, game_bytes: 1 << 21, cluster_bytes: 1 << 22 };
+    let (budget, deal) = (Added(Some(budget)), Added(Some(create.state.clone())));
+    let removal = RemoveMatches { keys: vec![join.key], idle_ms: 5, is_expiry: true };
+    [
+        ("create-match", CreateMatch { kind: Added(MatchKind::Open), budget, ..create }.into()),
+        ("join", ChangeMatch { budget, deal, ..join }.into()),
+        ("remove-matches", removal.into()),
+    ]
+}
+
+fn to_named_entry(
+    (number, (name, command)): (u64, (&'static str, Command)),
+) -> (&'static str, Entry) {
+    (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })
+}
+
 /// Returns an entry for every command and change.
 pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
-    let to_named_entry = |(number, (name, command))| {
-        (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })
-    };
     (1580..).zip(commands()).map(to_named_entry).collect()
+}
+
+pub(crate) fn entries_with_budgets() -> Vec<(&'static str, Entry)> {
+    (1680..).zip(commands_with_budgets()).map(to_named_entry).collect()
 }
 
 /// Returns a state with an ended match, the next one, and their webhooks.
 pub(crate) fn state() -> (Machine, MemoryRecords) {
-    let up = NodeUp { packs: Vec::new(), level: 15, grace_ms: 0 };
-    scripted_state_with([up.into(), RaiseLevel { level: 15 }.into()], |_| {
+    state_after(15, &commands()[..7])
+}
+
+/// Returns a state with a match that has been paid for.
+pub(crate) fn state_with_budgets() -> (Machine, MemoryRecords) {
+    state_after(16, &commands_with_budgets()[..2])
+}
+
+fn state_after(level: u32, commands: &[(&str, Command)]) -> (Machine, MemoryRecords) {
+    let up = NodeUp { packs: Vec::new(), level, grace_ms: 0 };
+    scripted_state_with([up.into(), RaiseLevel { level }.into()], |_| {
         let offer = OfferGames { first: (game(), scripted_pack(5)), others: Vec::new() };
         let first: [Command; 2] = [offer.into(), SetWebhooks { enabled: true }.into()];
-        first.into_iter().chain(commands().into_iter().take(7).map(|it| it.1)).collect()
+        first.into_iter().chain(commands.iter().map(|it| it.1.clone())).collect()
     })
 }

@@ -1,11 +1,12 @@
-//! Invariants for matches: a seat has one holder until they leave, only that one acts for it, and the log has every move.
+//! Invariants for matches: a seat has one holder until they leave, only that one acts for it, the log has every move, and
+//! the totals are what the matches have cost.
 
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use serverv2_machine::{
-    Applied, ChangeMatch, Command, Credential, Effect, MatchChange, MatchKey, MatchesView,
-    PacksView, Reply,
+    Applied, ChangeMatch, Command, Credential, Effect, MatchChange, MatchKey, MatchTotal,
+    MatchesView, PacksView, Reply,
 };
 
 use crate::log::State;
@@ -51,6 +52,9 @@ impl MatchModel {
             prop_assert!(matches.log(*key, 0, row.position().log_bytes) == expected.log);
             prop_assert!(PacksView::new(&state.records).is_complete(&row.pack), "its pack is gone");
         }
+        let paid: u64 = self.0.keys().map(|key| matches.get(*key).unwrap().paid_bytes()).sum();
+        prop_assert_eq!(MatchTotal::Cluster.read(&state.records), paid);
+        prop_assert_eq!(count_records(&state.records, b';') == 0, paid == 0);
         let [chunks, due, listed] = b">?@".map(|tag| count_records(&state.records, tag));
         prop_assert_eq!([matches.count() as usize, due, listed], [self.0.len(); 3]);
         prop_assert_eq!(chunks == 0, self.0.is_empty());

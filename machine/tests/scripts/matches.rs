@@ -1,6 +1,7 @@
 //! Parses `match ACTION ID …`, and shows the matches. All are of the game `go`. Limits too large for a script are tested here.
 //!
-//! `SEAT` is a number, and `as=NAME` sends the credentials of the player who has joined under that name.
+//! `SEAT` is a number, and `as=NAME` sends the credentials of the player who has joined under that name. `kind=lobby`
+//! or `kind=open` is the kind of a new match, `from=NUMBER` adds a budget with that payer, and `deal=SIZE` a new state.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -11,10 +12,10 @@ use serverv2_machine::limits::{
     MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX, MATCHES_MAX,
 };
 use serverv2_machine::{
-    Blob, ChangeMatch, Command, CreateMatch, Credential, DedupFloor, Entry, GameId, Incarnation,
-    LogTime, MatchChange, MatchKey, MatchPart, MatchPosition, MatchRejection, MatchState,
-    MatchesView, NodeId, Proposal, Records as _, Rejection, Reply, RequestId, SeatProof, Subject,
-    WebhooksView,
+    Added, Blob, ChangeMatch, Command, CreateMatch, Credential, DedupFloor, Entry, GameId,
+    Incarnation, LogTime, MatchBudget, MatchChange, MatchKey, MatchKind, MatchPart, MatchPosition,
+    MatchRejection, MatchState, MatchTotal, MatchesView, NodeId, Payer, Proposal, Records as _,
+    Rejection, RemoveMatches, Reply, RequestId, SeatProof, Subject, WebhooksView,
 };
 
 use crate::packs::pack;
@@ -35,6 +36,13 @@ fn state(args: &mut ArgumentConsumer<'_>) -> Result<MatchState, ScriptError> {
     })
 }
 
+fn budget(args: &mut ArgumentConsumer<'_>) -> Result<Option<MatchBudget>, ScriptError> {
+    let Some(from) = args.take_key("from") else { return Ok(None) };
+    let cluster_bytes = args.take_key("cluster").map_or(Ok(4 << 20), number)?;
+    let payer = Some(Payer([number(from)?; 8]));
+    Ok(Some(MatchBudget { payer, address_bytes: 1 << 20, game_bytes: 2 << 20, cluster_bytes }))
+}
+
 fn create(id: &str, args: &mut ArgumentConsumer<'_>) -> Result<CreateMatch, ScriptError> {
     Ok(CreateMatch {
         game: game(),
@@ -46,6 +54,12 @@ fn create(id: &str, args: &mut ArgumentConsumer<'_>) -> Result<CreateMatch, Scri
         is_unlisted: args.take_key("unlisted").is_some(),
         keep_ms: 30 * 24 * 3_600_000,
         state: state(args)?,
+        kind: Added(match args.take_key("kind") {
+            Some("lobby") => MatchKind::Lobby,
+            Some("open") => MatchKind::Open,
+            _ => MatchKind::Unknown,
+        }),
+        budget: Added(budget(args)?),
     })
 }
 
@@ -65,6 +79,11 @@ impl World {
         let key = MatchKey::new(&game(), id);
         let change = match action {
             "create" => return Ok(create(id, args)?.into()),
+            "remove-idle" => {
+                let idle_ms = number(positional(args)?)?;
+                let keys = id.split('+').map(|id| MatchKey::new(&game(), id)).collect();
+                return Ok(RemoveMatches { keys, idle_ms, is_expiry: true }.into());
+            }
             "join" => {
                 let name = positional(args)?;
                 let (seat, credential) =
@@ -98,7 +117,10 @@ impl World {
             "remove" => MatchChange::Remove,
             _ => return Err("no such action".into()),
         };
-        Ok(ChangeMatch { key, change }.into())
+        let deal = args.take_key("deal").map(number).transpose()?;
+        let deal =
+            deal.map(|size| MatchState { bytes: Blob(vec![7; size].into()), gameover: None });
+        Ok(ChangeMatch { key, change, budget: Added(budget(args)?), deal: Added(deal) }.into())
     }
 
     pub(crate) fn show_matches(&self, out: &mut String) -> Result<(), ScriptError> {
@@ -123,7 +145,10 @@ impl World {
                 writeln!(out, "webhook {} end={} gameover={:?}", it.id, it.is_end, it.gameover)?;
             }
         }
-        let records = self.records.all().filter(|(key, _)| b">?@J".contains(&key[0])).count();
+        if let bytes @ 1.. = MatchTotal::Cluster.read(&self.records) {
+            write!(out, "bytes={bytes} ")?;
+        }
+        let records = self.records.all().filter(|(key, _)| b";>?@J".contains(&key[0])).count();
         Ok(writeln!(out, "matches={} records={records}", matches.count())?)
     }
 }
@@ -163,7 +188,7 @@ fn log_is_complete_up_to_the_limit_on_moves() {
         let after = MatchPosition { serial: 1, moves, log_bytes: log.len().try_into().unwrap() };
         let (by, state) = (SeatProof { seat: 0, credential: None }, small_state());
         let change = MatchChange::Move { by, after, state, log: Blob(line[..].into()) };
-        match apply(&mut world, moves.into(), ChangeMatch { key, change }) {
+        match apply(&mut world, moves.into(), ChangeMatch::new(key, change)) {
             Ok(_) => log.extend(line),
             Err(error) => {
                 assert_eq!((moves, error), (MATCH_MOVES_MAX, MatchRejection::LogFull.into()));
@@ -221,9 +246,11 @@ fn matches_and_their_texts_are_limited() {
         is_unlisted: false,
         keep_ms: 1,
         state: small_state(),
+        kind: Added::default(),
+        budget: Added(None),
     };
     let by = SeatProof { seat: 0, credential: None };
-    let update = |name, data| ChangeMatch { key, change: MatchChange::Update { by, name, data } };
+    let update = |name, data| ChangeMatch::new(key, MatchChange::Update { by, name, data });
     let mut sequence = 0..;
     for (excess, expected) in [(1, Some(MatchRejection::TooLarge.into())), (0, None)] {
         let text = |limit: usize| Arc::<str>::from("7".repeat(limit + excess));
@@ -232,7 +259,7 @@ fn matches_and_their_texts_are_limited() {
             create("b".into(), Some(text(MATCH_VALUE_BYTES_MAX))).into(),
             update(Some(text(MATCH_TEXT_BYTES_MAX)), None).into(),
             update(None, Some(text(MATCH_TEXT_BYTES_MAX))).into(),
-            ChangeMatch { key, change: MatchChange::Chat(by, text(MATCH_TEXT_BYTES_MAX)) }.into(),
+            ChangeMatch::new(key, MatchChange::Chat(by, text(MATCH_TEXT_BYTES_MAX))).into(),
         ];
         for (command, sequence) in commands.into_iter().zip(&mut sequence) {
             assert_eq!(apply(&mut world, sequence, command).err(), expected, "{sequence}");

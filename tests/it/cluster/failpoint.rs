@@ -9,7 +9,7 @@ use crate::harness::process::Options;
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 
 /// The request id that triggers the failpoint.
-const CRASH_REQUEST_ID: &str = "doomed";
+const CRASH_REQUEST_ID: &str = "8e03978e-40d5-43e8-bc93-6894a57f9324";
 
 /// Starts a cluster whose first node is the leader, and will die between committing the request [`CRASH_REQUEST_ID`]
 /// and replying to it.

@@ -54,6 +54,7 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     ),
     ("Its moves", "log_is_complete_up_to_the_limit_on_moves"),
     ("Its log", "matches/move_applies_only_to_its_position"),
+    ("What one IP address stores in all matches", "matches/bytes_are_bounded"),
     ("Stored boardgame.io matches", "matches_and_their_texts_are_limited"),
     ("External id of a player", "external-login.test.mjs"),
     ("Reference of a battle", "backend.test.mjs"),

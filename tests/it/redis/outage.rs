@@ -206,7 +206,9 @@ async fn log_in_and_out(nodes: &[Server], index: usize) -> (String, String) {
         Http::post(node, "/api/v1/auth/refresh").json(&form)
     };
     let pair = retry_while_stale(|| {
-        refresh_request(&tokens.refresh, second).header("idempotency-key", "next").send()
+        refresh_request(&tokens.refresh, second)
+            .header("idempotency-key", "8e03978e-40d5-43e8-bc93-6894a57f9324")
+            .send()
     })
     .await
     .json();

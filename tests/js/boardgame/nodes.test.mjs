@@ -1,6 +1,7 @@
 // A match whose requests and sockets reach different nodes, and its backup.
 
 import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 
@@ -27,14 +28,14 @@ const open = (...args) => synced(connect(...args))
 const logOf = client => client.getState().log.flatMap(({ action }) => (action.type === 'MAKE_MOVE' ? [action.payload.args?.[0]] : []))
 
 test('a request that a proxy repeats at another node is applied once', async () => {
-  const twice = async (path, body, key) => {
+  const twice = async (path, body, key = randomUUID()) => {
     const answers = await Promise.all([0, 1].map(at => request(game(at) + path, body, { 'idempotency-key': key })))
     assert.deepEqual(answers[1], answers[0])
     assert.equal(answers[0].status, 200)
     return answers[0].body
   }
-  const { matchID } = await twice('/create', {}, 'one')
-  const { playerID, playerCredentials: credentials } = await twice(`/${matchID}/join`, { playerName: 'Ann' }, 'two')
+  const { matchID } = await twice('/create', {})
+  const { playerID, playerCredentials: credentials } = await twice(`/${matchID}/join`, { playerName: 'Ann' })
   const { matches } = (await request(game(2))).body
   assert.deepEqual(matches.map(it => it.players), [[{ id: 0, name: 'Ann' }, { id: 1 }]])
   await twice(`/${matchID}/leave`, { playerID, credentials }, 'three')

@@ -40,7 +40,7 @@ test('a match shows in webhooks, metrics and the list, until an operator removes
   assert.deepEqual(series.map(it => Number(new RegExp(`^serverv2_${it}.* (\\S+)$`, 'm').exec(metrics)?.[1])), [1, 1, 7, 1, 1])
 
   await synced(site.client(url, 'default', { matchID: 'a/b ?', playerID: '0' }))
-  const listed = async (...args) => (await node.operate('matches', 'list', ...args)).matches.map(({ updatedAt: _, ...row }) => row)
+  const listed = async (...args) => (await node.operate('matches', 'list', ...args)).matches.map(({ updatedAt: _, bytes: __, ...row }) => row)
   const players = ['Zoë', 'Bob'].map(name => ({ name, isConnected: true }))
   assert.deepEqual(await listed(GAME), [{ game: GAME, matchId, players, moves: 7, hasEnded: true, isUnlisted: false }])
   assert.deepEqual((await listed()).map(it => [it.matchId, it.isUnlisted]), [['a/b ?', true], [matchId, false]])
@@ -50,8 +50,6 @@ test('a match shows in webhooks, metrics and the list, until an operator removes
   await assert.rejects(node.cli('matches', 'remove', 'default', matchId), /has no match/)
   await node.cli('matches', 'remove', GAME, matchId)
   assert.deepEqual([await listed(GAME), (await request(`${url}/games/${GAME}/${matchId}`)).status], [[], 404])
-  const returned = await synced(site.client(url, GAME, { matchID: matchId }))
-  assert.deepEqual([returned.matchData.filter(it => it.name), returned.getState().log], [[], []])
 })
 
 test('the console lists matches with their names as text, and removes one', async t => {

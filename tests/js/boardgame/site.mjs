@@ -45,6 +45,7 @@ export class Site {
       'package.json': '{}',
       'market.js': sourceOf('market.js'),
       'games.js': sourceOf('../../boardgame/games.js'),
+      'hands.js': sourceOf('../../boardgame/hands.js'),
       'four.js': sourceOf('../../../../examples/boardgame-io/src/Game.js'),
       'server.js': `import { Server } from 'boardgame.io/server'\n${imports}Server(${options}).run(8000)`,
     }

@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 use serverv2_gateway::net::{Connection, client};
 use serverv2_gateway::sockets::rate_limiter::RateSubject;
 use serverv2_service::bans;
-use serverv2_service::matches::{Claim, MatchError, MatchKey};
+use serverv2_service::matches::{Caller, Claim, MatchError, MatchKey};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 
@@ -39,14 +39,14 @@ pub(super) fn forbidden(text: &str) -> Refusal {
 pub(super) struct Call {
     pub(super) all: Arc<Boardgames>,
     pub(super) games: Games,
-    /// The game in the path. For an unknown name it is the first, because most of boardgame.io's routes ignore the name.
+    /// The game in the path. For an unknown name it is the first, whose version words the answer.
     pub(super) game: Arc<Game>,
     pub(super) name: String,
     /// The match in the path.
     pub(super) id: String,
     pub(super) query: String,
     /// The `Idempotency-Key`.
-    pub(super) retry: Option<String>,
+    retry: Option<String>,
     address: Option<IpAddr>,
     body: Option<Box<RawValue>>,
 }
@@ -114,8 +114,17 @@ impl Call {
         Js(self.body.as_deref()).fields()
     }
 
-    pub(super) fn key(&self) -> MatchKey {
-        self.game.key(&self.id)
+    /// Returns the match in the path. Most of boardgame.io's routes ignore the game's name, which is safe only if there is
+    /// one game: the origins of each may read the answers for an unknown name.
+    pub(super) fn key(&self) -> Result<MatchKey, Refusal> {
+        let is_known = self.game.name == self.name || self.games.len() == 1;
+        is_known.then(|| self.game.key(&self.id)).ok_or_else(|| self.refusal(MatchError::Unknown))
+    }
+
+    /// Returns who has sent it. Whoever has the API secret acts for many players, and so has no address to pay with.
+    pub(super) fn caller(&self) -> Caller<'_> {
+        let from = self.address.filter(|_| self.all.auth.api_secret.is_none());
+        Caller { from, retry: self.retry.as_deref() }
     }
 
     /// Returns the word of version 0.39, or that of later ones.
@@ -129,7 +138,8 @@ impl Call {
     }
 
     pub(super) fn claim(&self) -> Claim {
-        Claim { seat: self.seat(), credentials: self.body().get("credentials").string() }
+        let credentials = self.body().get("credentials").string();
+        Claim { seat: self.seat(), credentials, from: self.caller().from }
     }
 
     pub(super) fn require_player(&self) -> Result<(), Refusal> {

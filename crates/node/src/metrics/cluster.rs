@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serverv2_machine::{
-    AssetsView, AssignmentsView, BansView, Checkpoint, CorrespondenceView, Machine, MatchesView,
-    PacksView, Records, ReportsView, ResultsView, StoredPack, WaitReason, WebhooksView, limits,
+    AssetsView, AssignmentsView, BansView, Checkpoint, CorrespondenceView, Machine, MatchBudget,
+    MatchTotal, MatchesView, PacksView, Records, ReportsView, ResultsView, StoredPack, WaitReason,
+    WebhooksView, limits,
 };
 
 use super::games::{self, GameActivity};
@@ -37,6 +38,7 @@ impl StateSample {
         machine: &Machine,
         records: &dyn Records,
         members: usize,
+        budget: MatchBudget,
         now_ms: u64,
     ) -> Self {
         let webhooks = WebhooksView::new(records);
@@ -48,7 +50,7 @@ impl StateSample {
                 false => 0,
             },
             webhooks: (oldest.unwrap_or(0), webhooks.dropped()),
-            capacities: capacities(machine, records, members),
+            capacities: capacities(machine, records, members, budget),
             games: GameActivity::all(machine, records),
             stalled_ms: stalled_since(machine, records).map_or(0, |at| now_ms.saturating_sub(at)),
             reports_pending: ReportsView::new(records).pending_count().0,
@@ -73,7 +75,12 @@ impl StateSample {
 
 /// Returns every cluster-wide limit at which a request is refused or data is lost. Caches, which evict their oldest
 /// entry without harm, are left out.
-fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<Capacity> {
+fn capacities(
+    machine: &Machine,
+    records: &dyn Records,
+    members: usize,
+    budget: MatchBudget,
+) -> Vec<Capacity> {
     let (counts, reports) = (machine.counts(), ReportsView::new(records));
     let (codes, code_windows) = machine.code_counts();
     let (pending, pending_bytes) = reports.pending_count();
@@ -83,6 +90,7 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
     let capacity = |name: &'static str, used: usize, max: usize| (name, used as u64, max as u64);
     let (played, stored_packs): (Vec<_>, Vec<_>) =
         PacksView::new(records).list().into_iter().partition(|it| it.has_correspondence);
+    let largest_game = machine.games().map(|it| MatchTotal::Game(&it.id).read(records)).max();
     vec![
         ("players", records.player_count(), limits::PLAYERS_MAX),
         capacity("sessions", machine.session_count(), limits::SESSIONS_MAX),
@@ -107,6 +115,9 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
             limits::CORRESPONDENCE_MAX,
         ),
         ("matches", MatchesView::new(records).count(), limits::MATCHES_MAX),
+        // New matches are refused at three quarters of each limit.
+        ("match_bytes", MatchTotal::Cluster.read(records), budget.cluster_bytes / 4 * 3),
+        ("game_match_bytes", largest_game.unwrap_or(0), budget.game_bytes / 4 * 3),
         ("webhooks", WebhooksView::new(records).pending(), limits::WEBHOOKS_MAX),
         ("failed_webhooks", WebhooksView::new(records).failed(), limits::FAILED_WEBHOOKS_MAX),
         ("backend_battles", AssignmentsView::new(records).count(), limits::ASSIGNMENTS_MAX),

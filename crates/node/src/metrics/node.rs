@@ -92,9 +92,10 @@ impl NodeSample {
         let checked = sources.checks.result(sources.cluster.node());
         let is_fresh = sources.cluster.has_quorum();
         let (members, now_ms) = (sources.cluster.local_members().members, random::wall_ms());
-        let state = sources
-            .cluster
-            .read(|machine, records| StateSample::take(machine, records, members.len(), now_ms));
+        let budget = sources.service.match_limits();
+        let state = sources.cluster.read(|machine, records| {
+            StateSample::take(machine, records, members.len(), budget, now_ms)
+        });
         Self {
             has_leader: status.leader.is_some() && is_fresh,
             status,

@@ -102,7 +102,7 @@ pub(super) async fn create_guest(
 ) -> Result<Response, ApiError> {
     app.service.check_guests_enabled()?;
     let (parts, body) = request.into_parts();
-    let key = idempotency::key(&parts.headers, KeyScope::Address(address(&app, &parts)))?;
+    let key = idempotency::secret_key(&parts.headers, KeyScope::Address(address(&app, &parts)))?;
     let body = body::fields(&app, Request::from_parts(parts, body), &["token"]).await?;
     let wants_token = match body.get("token") {
         FieldValue::Text(text) => !["", "0", "false"].contains(&&*text.to_ascii_lowercase()),
@@ -128,8 +128,9 @@ struct ClaimForm {
 
 /// Protect an existing guest with a token.
 ///
-/// Only the first claim succeeds, so send an `Idempotency-Key` to be able to retry. From then on the ID alone is never
-/// accepted, and sockets that connected with it are disconnected.
+/// Until the tokens have been used, a claim with the same secret ID returns them again, and so does one with a public ID
+/// and the same `Idempotency-Key`. The ID alone is accepted for nothing else, and sockets that connected with it are
+/// disconnected.
 #[utoipa::path(
     post, path = "/api/v1/auth/claim-guest", tag = "Players",
     params(idempotency::IdempotencyKeyParam),
@@ -166,11 +167,11 @@ pub(super) async fn claim_guest(
 ) -> Result<Response, ApiError> {
     let (parts, body) = request.into_parts();
     let (from, uri) = (address(&app, &parts), parts.uri.clone());
-    let key = idempotency::key(&parts.headers, KeyScope::Address(from.clone()))?;
+    let key = idempotency::secret_key(&parts.headers, KeyScope::Address(from.clone()))?;
     let body = body::fields(&app, Request::from_parts(parts, body), &["playerId"]).await?;
     let player = guard::player(&app, &guard::requested_player_id(&uri, &body)?).await?;
     let id = player.id;
-    let guest = app.service.claimable(player, secret_ids::presented(id).is_some()).await?;
+    let guest = app.service.claimable(player, secret_ids::presented(id)).await?;
     guard::check_limit_and_ban(&app, id)?;
     let issued = app.service.claim_guest(guest, &from, key).await;
     let issued = issued.map_err(|error| ApiError::from_proposal(error, CLAIM_FAILED))?;

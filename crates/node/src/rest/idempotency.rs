@@ -5,6 +5,7 @@
 
 use axum::http::{HeaderMap, StatusCode};
 use serverv2_machine::{ClientKey, KeyScope, ScopedKey};
+use serverv2_service::retry_keys::looks_random;
 use sha2::{Digest, Sha256};
 use utoipa::IntoParams;
 
@@ -20,7 +21,8 @@ pub const QUOTED_LEN_MAX: usize = 255;
 #[expect(dead_code, reason = "parsed manually")]
 pub(super) struct IdempotencyKeyParam {
     /// Makes a retry safe: for 10 minutes, a request with the same key gets the first response, from any node. Either 1
-    /// to 64 characters from `A-Za-z0-9_-`, or 1 to 255 ASCII characters in quotes.
+    /// to 64 characters from `A-Za-z0-9_-`, or 1 to 255 ASCII characters in quotes. A route that answers with tokens or a
+    /// secret ID ignores a key that does not look random, so send a UUID.
     #[param(
         rename = "Idempotency-Key",
         pattern = r#"^([A-Za-z0-9_-]{1,64}|".+".*)$"#,
@@ -32,6 +34,18 @@ pub(super) struct IdempotencyKeyParam {
 /// Returns the caller's key within `scope`, if there is one. A malformed key is rejected rather than ignored, because
 /// its sender assumes that a retry is safe.
 pub(super) fn key(headers: &HeaderMap, scope: KeyScope) -> Result<Option<ScopedKey>, ApiError> {
+    Ok(read(headers)?.map(|(_, key)| ScopedKey { scope, key }))
+}
+
+/// Like [`key`], for a route whose answer has a secret. It leaves out a key that somebody else could guess.
+pub(super) fn secret_key(
+    headers: &HeaderMap,
+    scope: KeyScope,
+) -> Result<Option<ScopedKey>, ApiError> {
+    Ok(read(headers)?.filter(|it| looks_random(&it.0)).map(|(_, key)| ScopedKey { scope, key }))
+}
+
+fn read(headers: &HeaderMap) -> Result<Option<(String, ClientKey)>, ApiError> {
     let mut values = headers.get_all(HEADER).iter();
     let (Some(value), None) = (values.next(), values.next()) else {
         return match headers.contains_key(HEADER) {
@@ -39,14 +53,16 @@ pub(super) fn key(headers: &HeaderMap, scope: KeyScope) -> Result<Option<ScopedK
             false => Ok(None),
         };
     };
-    let key = value.to_str().ok().and_then(parse_key).ok_or_else(malformed)?;
-    Ok(Some(ScopedKey { scope, key }))
+    value.to_str().ok().and_then(parse_key).map(Some).ok_or_else(malformed)
 }
 
-/// Parses a bare or quoted key. Parameters after the closing quote are ignored (RFC 8941, 3.3.3).
-fn parse_key(text: &str) -> Option<ClientKey> {
+/// Parses a bare or quoted key into its text and its stored form. Parameters after the closing quote are ignored
+/// (RFC 8941, 3.3.3).
+fn parse_key(text: &str) -> Option<(String, ClientKey)> {
     let text = text.trim_matches(' ');
-    let Some(quoted) = text.strip_prefix('"') else { return text.parse().ok() };
+    let Some(quoted) = text.strip_prefix('"') else {
+        return Some((text.to_owned(), text.parse().ok()?));
+    };
     let (mut key, mut characters) = (String::new(), quoted.chars());
     loop {
         match characters.next()? {
@@ -59,7 +75,8 @@ fn parse_key(text: &str) -> Option<ClientKey> {
     let rest = characters.as_str();
     let is_valid =
         (1..=QUOTED_LEN_MAX).contains(&key.len()) && (rest.is_empty() || rest.starts_with(';'));
-    is_valid.then(|| key.parse().ok().or_else(|| digest(&key))).flatten()
+    let stored = is_valid.then(|| key.parse().ok().or_else(|| digest(&key)))??;
+    Some((key, stored))
 }
 
 /// Hashes a key that is too long or has other characters than a stored key allows.
@@ -88,6 +105,10 @@ fn malformed() -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse_key(text: &str) -> Option<ClientKey> {
+        super::parse_key(text).map(|it| it.1)
+    }
 
     #[test]
     fn quoted_and_bare_keys_are_equal() {

@@ -204,9 +204,16 @@ async fn rename_succeeds_and_validates_in_protocol_order() {
 #[tokio::test]
 async fn create_guest_with_same_key_returns_same_guest() {
     let node = RestTestNode::start().await;
-    let first = node.create(Some("key-1")).await.json();
-    assert_eq!(node.create(Some("key-1")).await.json(), first);
-    assert_ne!(node.create(Some("key-2")).await.json(), first);
+    let (key, other) =
+        (Some("8e03978e-40d5-43e8-bc93-6894a57f9324"), Some("V1StGXR8_Z5jdHi6B-myT"));
+    let first = node.create(key).await.json();
+    assert_eq!(node.create(key).await.json(), first);
+    assert_ne!(node.create(other).await.json(), first);
+    // The second one is stored as its hash, which looks random.
+    for guessable in ["1", "\"order 17/3\""] {
+        let id = async || node.create(Some(guessable)).await.json()["data"]["playerId"].take();
+        assert_ne!(id().await, id().await, "{guessable}");
+    }
     for bad in ["", "with space", &"x".repeat(65)] {
         let response = node.create(Some(bad)).await;
         assert_eq!(response.status, StatusCode::BAD_REQUEST);

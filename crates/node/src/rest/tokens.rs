@@ -45,7 +45,12 @@ struct Owner {
 impl AuthResult {
     /// Signs the token pair that the state machine issued.
     pub(super) fn sign(app: &App, issued: &Issued) -> Self {
-        let SignedPair { access, refresh } = app.tokens.sign(issued);
+        Self::new(app, issued, app.tokens.sign(issued))
+    }
+
+    /// Describes a pair that is already signed.
+    pub(super) fn new(app: &App, issued: &Issued, signed: SignedPair) -> Self {
+        let SignedPair { access, refresh } = signed;
         Self {
             access_token: access,
             refresh_token: refresh,
@@ -74,8 +79,8 @@ struct RefreshForm {
 
 /// Exchange a refresh token for a new token pair.
 ///
-/// A refresh token can be used once. If the response was lost, the same token returns the same pair for 10 minutes. An
-/// older token is rejected and revokes the whole login, because it may have been stolen.
+/// A refresh token can be used once. If the response was lost, the same token returns the same pair until that has been
+/// used, and for at least 10 minutes. An older token is rejected and revokes the whole login, because it may have been stolen.
 // The state machine validates the token, so only its signature is checked here.
 #[utoipa::path(
     post, path = "/api/v1/auth/refresh", tag = "Tokens",
@@ -108,7 +113,7 @@ pub(super) async fn refresh(
     let claims =
         app.tokens.refresh(text, random::wall_ms()).or(Err(AccountError::RefreshTokenInvalid))?;
     rate::count_player(&app, PlayerLimit::Requests, claims.player)?;
-    let key = idempotency::key(&headers, KeyScope::Player(claims.player))?;
+    let key = idempotency::secret_key(&headers, KeyScope::Player(claims.player))?;
     let is_link = match body.get("isLink") {
         body::FieldValue::Text(text) => text == "true",
         other => *other == body::FieldValue::Other("boolean", true),

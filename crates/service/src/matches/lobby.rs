@@ -1,7 +1,8 @@
 //! Creating, finding, joining and leaving matches. Each change is one command.
 //!
-//! `retry` is a request's `Idempotency-Key`. Ids and credentials are derived from it, so a repeated request gets the same.
+//! Ids and credentials are derived from a request's `Idempotency-Key` and address, so a repeated request gets the same.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -10,12 +11,16 @@ use serverv2_machine::limits::{
     MATCH_ID_BYTES_MAX, MATCH_SEATS_MAX, MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX,
 };
 use serverv2_machine::{
-    ChangeMatch, CreateMatch, Credential, GameId, InMatch, KeyScope, MatchChange, MatchKey,
-    MatchRejection, MatchesView, PacksView, Rejection, ScopedKey, SeatProof,
+    Added, ChangeMatch, CreateMatch, Credential, GameId, InMatch, KeyScope, MatchChange, MatchKey,
+    MatchKind, MatchPart, MatchRejection, MatchState, MatchesView, PackRef, PacksView, Rejection,
+    ScopedKey, SeatProof,
 };
 use tokio::time::sleep;
 
-use super::{Claim, MatchError, MatchInfo, RETRY_DELAY, held};
+use super::ids::{MatchId, number};
+use super::{Claim, KEEP, MatchError, MatchInfo, RETRY_DELAY, held};
+use crate::access::limit_key;
+use crate::retry_keys::looks_random;
 use crate::{Service, millis};
 
 /// Maximum number of matches in a listing.
@@ -26,30 +31,16 @@ const LISTED_BYTES_MAX: usize = 8 * 1024 * 1024;
 const LISTED_SEAT_BYTES: usize = 48;
 /// Number of matches that a listing reads at a time, during which no entry is applied.
 const READ_AT_ONCE: usize = 25;
-/// Time for which an idle match is kept, unless its game says otherwise.
-const KEEP: Duration = Duration::from_secs(30 * 24 * 3_600);
 /// Number of ids that are drawn for one match, of which short ones may all be taken.
 const ID_ATTEMPTS_MAX: u8 = 20;
 
-/// The id of a new match.
-#[derive(Clone, Debug)]
-pub enum MatchId {
-    /// One that a client has chosen.
-    Given(String),
-    /// A random one.
-    Drawn {
-        /// Its possible characters.
-        alphabet: String,
-        /// Its number of characters.
-        length: usize,
-    },
-}
-
-impl Default for MatchId {
-    fn default() -> Self {
-        let alphabet = ('A'..='Z').chain('a'..='z').chain('0'..='9').chain(['_', '-']).collect();
-        Self::Drawn { alphabet, length: 11 }
-    }
+/// Who has sent a request to the lobby.
+#[derive(Clone, Copy, Debug)]
+pub struct Caller<'a> {
+    /// The address that pays for what it stores.
+    pub from: Option<IpAddr>,
+    /// Its `Idempotency-Key`.
+    pub retry: Option<&'a str>,
 }
 
 /// A match to create.
@@ -63,6 +54,8 @@ pub struct NewMatch {
     pub setup_data: Option<String>,
     /// Whether the lobby leaves it out.
     pub is_unlisted: bool,
+    /// Whether anybody may act for any seat, because its site has no lobby.
+    pub is_open: bool,
     /// Its id.
     pub id: MatchId,
     /// Time for which it is kept while idle, if not the default.
@@ -71,10 +64,6 @@ pub struct NewMatch {
 
 fn hex(nonce: &[u8; 32]) -> String {
     format!("{:032x}", u128::from_be_bytes(std::array::from_fn(|at| nonce[at])))
-}
-
-fn number(nonce: &[u8; 32]) -> u64 {
-    u64::from_be_bytes(std::array::from_fn(|at| nonce[at]))
 }
 
 /// Returns the size of a match's seats and texts as JSON, which has six bytes for a control character in a name.
@@ -102,10 +91,10 @@ impl Service {
     pub async fn create_match(
         &self,
         new: NewMatch,
-        retry: Option<&str>,
+        caller: Caller<'_>,
     ) -> Result<Arc<str>, MatchError> {
-        let nonce = self.nonce(retry, &format!("create {new:?}"));
-        held(self.commit_new_match(new, &nonce, None)).await
+        let nonce = self.nonce(caller, &format!("create {new:?}"));
+        held(self.commit_new_match(new, &nonce, caller.from, None)).await
     }
 
     /// Returns the id of the match that follows this one, which the first caller creates.
@@ -120,7 +109,8 @@ impl Service {
         match row.next {
             Some(id) => Ok(id),
             None => {
-                held(self.commit_new_match(new, &rand::random(), Some((key, claim.proof())))).await
+                let previous = Some((key, claim.proof()));
+                held(self.commit_new_match(new, &rand::random(), claim.from, previous)).await
             }
         }
     }
@@ -129,15 +119,15 @@ impl Service {
         &self,
         new: NewMatch,
         nonce: &[u8; 32],
+        from: Option<IpAddr>,
         previous: Option<(MatchKey, SeatProof)>,
     ) -> Result<Arc<str>, MatchError> {
-        let mut create = self.first_state(&new, number(nonce)).await?;
+        let mut create = self.first_state(&new, number(nonce), from).await?;
         for attempt in 0..ID_ATTEMPTS_MAX {
             create.id = self.match_id(&new.id, nonce, attempt);
             let command = match previous {
                 Some((key, by)) => {
-                    ChangeMatch { key, change: MatchChange::PlayAgain(by, create.clone().into()) }
-                        .into()
+                    ChangeMatch::new(key, MatchChange::PlayAgain(by, create.clone().into())).into()
                 }
                 None => create.clone().into(),
             };
@@ -155,7 +145,12 @@ impl Service {
     }
 
     /// Runs the game's `setup`. The command has no id yet.
-    async fn first_state(&self, new: &NewMatch, serial: u64) -> Result<CreateMatch, MatchError> {
+    async fn first_state(
+        &self,
+        new: &NewMatch,
+        serial: u64,
+        from: Option<IpAddr>,
+    ) -> Result<CreateMatch, MatchError> {
         let seats = u8::try_from(new.seats).ok().filter(|it| (1..=MATCH_SEATS_MAX).contains(it));
         let Some(seats) = seats else {
             return Err(MatchError::Refused(format!("a match has 1 to {MATCH_SEATS_MAX} players")));
@@ -177,10 +172,10 @@ impl Service {
             sleep(RETRY_DELAY).await;
         }
         let setup_data: Option<Arc<str>> = new.setup_data.as_deref().map(Arc::from);
-        let data = setup_data.clone();
-        let state = self
-            .call_match_rules(&pack, move |it, seed| it.start_match(seats, data.as_deref(), seed));
-        let state = state.await?;
+        let state = self.set_up(&pack, seats, setup_data.clone()).await?;
+        let budget = self.match_budget(from);
+        // The feature level that has budgets also has kinds.
+        let kind = budget.map(|_| if new.is_open { MatchKind::Open } else { MatchKind::Lobby });
         Ok(CreateMatch {
             game: new.game.clone(),
             id: Arc::default(),
@@ -191,24 +186,46 @@ impl Service {
             is_unlisted: new.is_unlisted,
             keep_ms: millis(new.keep.unwrap_or(KEEP)),
             state,
+            kind: Added(kind.unwrap_or_default()),
+            budget: Added(budget),
         })
     }
 
-    fn match_id(&self, id: &MatchId, nonce: &[u8; 32], attempt: u8) -> Arc<str> {
-        let (alphabet, length) = match id {
-            MatchId::Given(id) => return id.as_str().into(),
-            MatchId::Drawn { alphabet, length } => (alphabet.chars().collect::<Vec<_>>(), *length),
-        };
-        let character = |at: usize| {
-            let drawn = number(&self.codes.derive(nonce, &format!("match id {attempt} {at}")));
-            alphabet.get(usize::try_from(drawn.checked_rem(alphabet.len() as u64)?).ok()?)
-        };
-        (0..length.min(MATCH_ID_BYTES_MAX)).filter_map(character).collect::<String>().into()
+    async fn set_up(
+        &self,
+        pack: &PackRef,
+        seats: u8,
+        data: Option<Arc<str>>,
+    ) -> Result<MatchState, MatchError> {
+        self.call_match_rules(pack, move |it, seed| it.start_match(seats, data.as_deref(), seed))
+            .await
     }
 
-    /// Returns secret random bytes, which are the same for a retry of the same request.
-    fn nonce(&self, retry: Option<&str>, request: &str) -> [u8; 32] {
-        retry.map_or_else(rand::random, |key| self.codes.derive(key.as_bytes(), request))
+    /// Runs `setup` again for a match in which nobody has moved.
+    async fn deal_again(&self, info: &MatchInfo) -> Result<MatchState, MatchError> {
+        let seats = u8::try_from(info.row.seats.len()).unwrap_or(MATCH_SEATS_MAX);
+        held(self.set_up(&info.row.pack, seats, info.setup_data.as_deref().map(Arc::from))).await
+    }
+
+    /// Returns whether the seats of a match see different things.
+    async fn has_secrets(&self, info: &MatchInfo) -> Result<bool, MatchError> {
+        let state =
+            self.cluster.read(|_, it| MatchesView::new(it).part(info.row.key(), MatchPart::State));
+        let Some(state) = state.value else { return Ok(false) };
+        let seats: Vec<_> = (0..=u8::MAX).take(info.row.seats.len()).map(Some).collect();
+        let differ = self.call_match_rules(&info.row.pack, move |rules, seed| {
+            let views = rules.view_match(&state, seats.clone(), seed)?;
+            Ok(seats.iter().any(|seat| views.of(*seat) != views.of(Some(0))))
+        });
+        held(differ).await
+    }
+
+    /// Returns secret random bytes. A retry gets the same, if nobody else can guess its key.
+    fn nonce(&self, Caller { from, retry }: Caller<'_>, request: &str) -> [u8; 32] {
+        let derive = |key: &str| {
+            self.codes.derive(key.as_bytes(), &format!("{request} {:?}", from.map(limit_key)))
+        };
+        retry.filter(|it| looks_random(it.trim_matches('"'))).map_or_else(rand::random, derive)
     }
 
     /// Returns a match, as it is after all that any node has acknowledged.
@@ -251,25 +268,32 @@ impl Service {
         Ok(listed)
     }
 
-    /// Takes a seat, or else the first free one. Returns it with its credentials.
+    /// Takes a seat, or else the first free one. Returns it with its credentials. Anybody may have seen the secrets of an
+    /// open match, so that is dealt again.
     pub async fn join_match(
         &self,
         key: MatchKey,
         seat: Option<u8>,
         name: String,
         data: Option<String>,
-        retry: Option<&str>,
+        caller: Caller<'_>,
     ) -> Result<(u8, String), MatchError> {
         check_texts([Some(name.as_str()), data.as_deref()])?;
-        let credentials = hex(&self.nonce(retry, &format!("join {:?}", (key, seat, &name, &data))));
+        let credentials =
+            hex(&self.nonce(caller, &format!("join {:?}", (key, seat, &name, &data))));
         let (credential, name, data) =
             (Credential::of(&credentials), name.into(), data.map(Arc::from));
-        let reply =
-            self.change_match(key, MatchChange::Join { seat, credential, name, data }, None);
-        Ok((reply.await?.seat.ok_or(MatchError::Unavailable)?, credentials))
+        let join = MatchChange::Join { seat, credential, name, data };
+        let (info, mut command) = (self.find_match(key).await?, self.paid(key, join, caller.from));
+        if command.budget.is_some() && info.row.is_open() && info.row.moves == 0 {
+            *command.deal = Some(self.deal_again(&info).await?);
+        }
+        let reply = self.change_match(command, None).await?;
+        Ok((reply.seat.ok_or(MatchError::Unavailable)?, credentials))
     }
 
-    /// Frees a seat. The last player to leave removes the match.
+    /// Frees a seat. The last player to leave removes the match. Before the first move, a match with secrets is dealt
+    /// again, because the leaver knows those of the seat's next holder.
     pub async fn leave_match(
         &self,
         key: MatchKey,
@@ -277,12 +301,26 @@ impl Service {
         retry: Option<&str>,
     ) -> Result<(), MatchError> {
         let by = claim.proof();
-        // The seat or the match is gone afterwards, so only the stored reply can answer a retry.
-        let retry = retry.and_then(|_| {
-            let id = hex(&self.nonce(retry, &format!("leave {:?}", (key, by))));
-            Some(ScopedKey { key: id.parse().ok()?, scope: KeyScope::Address(id.into()) })
+        let mut command = self.paid(key, MatchChange::Leave(by), claim.from);
+        let info = match self.find_match(key).await {
+            Err(MatchError::Unknown) => None,
+            found => Some(found?),
+        };
+        if let Some(info @ MatchInfo { row, .. }) = &info
+            && (command.budget.is_some() && row.moves == 0 && row.authorise(by).is_ok())
+            && row.seats.iter().filter(|it| it.credential.is_some()).count() > 1
+            && self.has_secrets(info).await?
+        {
+            *command.deal = Some(self.deal_again(info).await?);
+        }
+        // The seat or the match is gone afterwards, so only the stored reply can answer a retry. It has no secret.
+        let retry = retry.and_then(|retry| {
+            let id = hex(&self.codes.derive(retry.as_bytes(), &format!("leave {:?}", (key, by))));
+            let payer = claim.from.map_or(0, |it| u64::from_be_bytes(self.payer(it).0));
+            let scope = KeyScope::Address(format!("leave {payer:x}").into());
+            Some(ScopedKey { key: id.parse().ok()?, scope })
         });
-        self.change_match(key, MatchChange::Leave(by), retry).await.map(drop)
+        self.change_match(command, retry).await.map(drop)
     }
 
     /// Replaces a seat's name, data or both.
@@ -296,21 +334,29 @@ impl Service {
         check_texts([name.as_deref(), data.as_deref()])?;
         let (name, data) = (name.map(Arc::from), data.map(Arc::from));
         let change = MatchChange::Update { by: claim.proof(), name, data };
-        self.change_match(key, change, None).await.map(drop)
+        self.change_match(self.paid(key, change, claim.from), None).await.map(drop)
     }
 
     /// Removes a match with its players' names, which the nodes then scrub from their files.
     pub async fn remove_match(&self, key: MatchKey) -> Result<(), MatchError> {
-        self.change_match(key, MatchChange::Remove, None).await.map(drop)
+        self.change_match(ChangeMatch::new(key, MatchChange::Remove), None).await.map(drop)
+    }
+
+    /// Returns the command for a client's change, with its budget.
+    pub(super) fn paid(
+        &self,
+        key: MatchKey,
+        change: MatchChange,
+        from: Option<IpAddr>,
+    ) -> ChangeMatch {
+        ChangeMatch { budget: Added(self.match_budget(from)), ..ChangeMatch::new(key, change) }
     }
 
     pub(super) async fn change_match(
         &self,
-        key: MatchKey,
-        change: MatchChange,
+        command: ChangeMatch,
         retry: Option<ScopedKey>,
     ) -> Result<InMatch, MatchError> {
-        held(async { Ok(self.commit_to_match(ChangeMatch { key, change }.into(), retry).await?) })
-            .await
+        held(async { Ok(self.commit_to_match(command.into(), retry).await?) }).await
     }
 }

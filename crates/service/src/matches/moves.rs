@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use serverv2_battle::scripted::matches::MatchStep;
 use serverv2_machine::limits::{MATCH_TEXT_BYTES_MAX, MATCH_VALUE_BYTES_MAX};
 use serverv2_machine::{
-    Blob, ChangeMatch, MatchChange, MatchKey, MatchPart, MatchPosition, MatchRejection,
-    MatchesView, Rejection, SeatProof,
+    Blob, MatchChange, MatchKey, MatchPart, MatchPosition, MatchRejection, MatchesView, Rejection,
+    SeatProof,
 };
 
 use super::watchers::OpenMatch;
@@ -27,7 +27,7 @@ impl Service {
         claim: &Claim,
         action: MatchAction,
     ) -> Result<(), MatchError> {
-        let outcome = held(self.commit_move(key, claim.proof(), Arc::new(action))).await;
+        let outcome = held(self.commit_move(key, claim, Arc::new(action))).await;
         let count = if outcome.is_ok() { &self.matches.moves } else { &self.matches.refused };
         count.fetch_add(1, Ordering::Relaxed);
         outcome
@@ -36,14 +36,14 @@ impl Service {
     async fn commit_move(
         &self,
         key: MatchKey,
-        by: SeatProof,
+        claim: &Claim,
         action: Arc<MatchAction>,
     ) -> Result<(), MatchError> {
         let texts = [Some(&action.kind), action.name.as_ref(), action.args.as_ref()];
         if texts.into_iter().flatten().any(|it| it.len() > MATCH_VALUE_BYTES_MAX) {
             return Err(MatchRejection::TooLarge.into());
         }
-        let (open, mut has_caught_up) = (self.matches.open.enter(key), false);
+        let (open, by, mut has_caught_up) = (self.matches.open.enter(key), claim.proof(), false);
         loop {
             let turn = open.turn.lock().await;
             let stored = self.cluster.read(|_, records| {
@@ -70,11 +70,17 @@ impl Service {
             };
             let (after, log) = (row.position(), Blob(step.log.as_bytes().into()));
             let change = MatchChange::Move { by, after, state: step.state.clone(), log };
-            match self.commit_to_match(ChangeMatch { key, change }.into(), None).await {
+            match self.commit_to_match(self.paid(key, change, claim.from).into(), None).await {
                 // Another node's move came first, and is applied here by now.
-                Err(Rejection::StaleInput) => {}
-                outcome => return Ok(outcome.map(|_| open.show_move(&row, &step))?),
+                Err(Rejection::StaleInput) => continue,
+                outcome => outcome?,
+            };
+            // If a seat has changed hands while the move ran, the views are for the wrong sockets. The refresh shows it then.
+            let now = self.cluster.read(|_, records| MatchesView::new(records).get(key)).value;
+            if now.is_some_and(|it| it.revision == row.revision) {
+                open.show_move(&row, &step);
             }
+            return Ok(());
         }
     }
 
@@ -106,6 +112,6 @@ impl Service {
             return Err(MatchRejection::TooLarge.into());
         }
         let change = MatchChange::Chat(claim.proof(), message.into());
-        self.change_match(key, change, None).await.map(drop)
+        self.change_match(self.paid(key, change, claim.from), None).await.map(drop)
     }
 }

@@ -283,7 +283,7 @@ impl Service {
         socket: Arc<dyn MatchSocket>,
     ) -> Result<MatchWatch, MatchError> {
         let (row, proof) = (self.find_match(key).await?.row, claim.map(|it| it.proof()));
-        if !is_trusted && !row.is_open() {
+        if !is_trusted {
             proof.into_iter().try_for_each(|proof| row.authorise(proof))?;
         }
         held(self.pace_sync(row.position()).map(Ok)).await?;
@@ -343,7 +343,7 @@ impl Service {
         }
         let seats = open.show_players(&info);
         if seats != announced {
-            let command = ChangeMatch { key, change: MatchChange::Connected(seats) };
+            let command = ChangeMatch::new(key, MatchChange::Connected(seats));
             self.commit_to_match(command.into(), None).await?;
         }
         outcome
