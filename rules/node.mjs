@@ -31,7 +31,9 @@ export class Runtime {
     this.#run(file('globals.js'), 'globals.js');
     const environment = this.#run(file('environment.js'), 'environment.js');
     const contract = this.#run(file('contract.js'), 'contract.js')(environment);
-    this.#host = this.#run(file('host.js'), 'host.js')(environment, contract, this.#run(file('forms.js'), 'forms.js'), this.#run(file('spectators.js'), 'spectators.js'));
+    const [forms, spectators] = ['forms.js', 'spectators.js'].map((it) => this.#run(file(it), it));
+    const lockDown = isIsolated ? this.#run(file('lockdown.js'), 'lockdown.js') : () => {};
+    this.#host = this.#run(file('host.js'), 'host.js')(environment, contract, forms, spectators, lockDown);
     this.#run('var module = { exports: {} }, exports = module.exports;', 'start');
     this.#run(source, name);
     const exported = "[module.exports, globalThis.rules, typeof rules === 'undefined' ? undefined : rules]";

@@ -165,7 +165,10 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
    */
   optional?(state: State, seat: At): Offer[];
 
-  /** Returns what is wrong with a value that matches a form, for the player to read, or nothing if it is valid. Must not mutate the state. */
+  /**
+   * Returns what is wrong with a value that matches a form, for the player to read, or nothing if it is valid. Must not mutate the state.
+   * A `TypeError` or `ReferenceError` leaves the battle unrated if that player's time then runs out. Any other exception is a refusal.
+   */
   validate?(state: State, seat: At, value: Choice): string | string[] | boolean | null | undefined;
 
   /** Returns values for the player's forms that bots and tests should try. Players never see them. Must not mutate the state. */
@@ -201,7 +204,7 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
   /** Whether the choice that this player has just made, such as an undo, earns no increment and no new turn time. */
   continuesTurn?(state: State, seat: At): boolean;
 
-  /** Called when a player forfeits. If `end` then returns a result, such as a draw, it counts. Otherwise that player is last, and any others play on. */
+  /** Called when a player forfeits. If `end` then returns a result, such as a draw, it counts. Otherwise that player is last, and any others play on, also if it throws. */
   leave?(state: State, seat: At, tell: Tell<Messages, At>, reason: LeaveReason): void;
 
   /** Validates a team before a player queues with it. Returns the problems, or nothing if the team is valid. */
@@ -227,14 +230,14 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
 
   /**
    * `state`: the state is stored as JSON after each step, so a failover replays nothing and the rules need not be
-   * deterministic. By default a failover replays the choices, and a battle fails if that comes out differently.
+   * deterministic. A step must not change an object that the state has in two places. By default a failover replays the choices, and a battle fails if that comes out differently.
    */
   replicate?: 'choices' | 'state';
 
   /** `hidden` tells nobody whose turn it is, except that player. Use it if the turn would give a role away. */
   turns?: 'public' | 'hidden';
 
-  /** With `true`, spectators get their view even while it shows something that a player does not see. By default they then get `{ isHidden: true }`. */
+  /** With `true`, spectators get their view even if it can show something that a player does not see. By default they then get `{ isHidden: true }` in every battle. */
   spectators?: boolean;
 
   /** The size that the value of a form may have, in bytes of JSON: from 1,024, which is the default, to 65,536. */

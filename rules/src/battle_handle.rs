@@ -14,7 +14,7 @@ pub use self::rounds::CallEnd;
 use crate::attachments::Bases;
 use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::history::{Expected, History};
-use crate::lazy_json::DEPTH_MAX;
+use crate::lazy_json::{DEPTH_MAX, RESERVED_KEY};
 use crate::pool::round::PendingCall;
 use crate::pool::{Pool, WorkerSlot};
 
@@ -47,6 +47,10 @@ struct Request<'a, O> {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     lenient: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    legacy: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    secret: Option<&'a str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     muted: bool,
     #[serde(flatten)]
     context: &'a RulesContext<'a>,
@@ -64,6 +68,9 @@ enum Checkpoint<'a> {
     Restore,
 }
 
+/// Returns the path of something that the spectators of a pool's rules would see, and a player does not.
+type SecretSearch = fn(&Pool) -> Option<String>;
+
 /// A handle to one battle in a pool of runners.
 pub struct BattleHandle {
     pub(crate) pool: Arc<Pool>,
@@ -71,7 +78,9 @@ pub struct BattleHandle {
     /// The number of seats, if the pack declares a range.
     seats: Option<usize>,
     is_lenient: bool,
+    is_legacy: bool,
     is_muted: bool,
+    find_secret: Option<SecretSearch>,
     slot: Option<Arc<WorkerSlot>>,
     history: History,
     /// Whether the runner has another state than the history leads to.
@@ -109,7 +118,9 @@ impl BattleHandle {
             battle,
             seats: None,
             is_lenient: false,
+            is_legacy: false,
             is_muted: false,
+            find_secret: None,
             slot: None,
             history: History::default(),
             is_stale: false,
@@ -142,10 +153,25 @@ impl BattleHandle {
         self
     }
 
+    /// Sets whether the battle began below feature level 16. Its rules can then change the built-ins, and its stored state has
+    /// no shape.
+    #[must_use]
+    pub fn legacy(mut self, is_legacy: bool) -> Self {
+        self.is_legacy = is_legacy;
+        self
+    }
+
     /// Sets whether the rules' console output is skipped, and with it the warnings that quote an exception.
     #[must_use]
     pub fn muted(mut self, is_muted: bool) -> Self {
         self.is_muted = is_muted;
+        self
+    }
+
+    /// Sets the test that decides, once for the pool, that no spectator gets a view.
+    #[must_use]
+    pub fn guarded_by(mut self, find_secret: SecretSearch) -> Self {
+        self.find_secret = Some(find_secret);
         self
     }
 
@@ -229,7 +255,7 @@ impl BattleHandle {
         match context.views.iter().find(|viewer| !reply.views.contains_key(viewer.name())) {
             Some(viewer) if needs_views => Err(RulesError::Thrown {
                 message: format!(
-                    "the result of view() for {} is nested too deeply: the limit is {DEPTH_MAX} levels",
+                    "the result of view() for {} has the key {RESERVED_KEY}, or is nested too deeply: the limit is {DEPTH_MAX} levels",
                     viewer.name()
                 ),
                 stack: String::new(),
@@ -280,13 +306,24 @@ impl BattleHandle {
         reply
     }
 
-    /// Continues the battle from the `state` of a [`StepResult`](crate::StepResult). A runner gets it only when a call
-    /// needs it.
-    pub fn set_state(&mut self, state: &str, context: &RulesContext<'_>) -> Result<(), RulesError> {
+    /// Continues the battle from the `state` of a [`StepResult`](crate::StepResult). Its `reply` may begin with the state's
+    /// *shape*: the objects that are in several places, and those without a prototype. A runner gets them only when a call
+    /// needs them.
+    pub fn set_state(
+        &mut self,
+        (reply, state): (&str, &str),
+        context: &RulesContext<'_>,
+    ) -> Result<(), RulesError> {
+        let shape = match reply.strip_prefix(r#"{"shape":"#) {
+            Some(rest) => <&RawValue>::deserialize(&mut serde_json::Deserializer::from_str(rest))
+                .map_err(|error| RulesError::thrown(format!("invalid shape: {error}")))?,
+            None => RawValue::NULL,
+        };
         // Appended as text, because parsing a large state would take most of the time of a replay.
         let request = self.request_for_replay(&Checkpoint::Restore, context)?;
         let members = request.strip_suffix('}').unwrap_or_default();
-        self.history.replace([members, r#","saved":"#, state, "}"].concat().into());
+        let parts = [members, r#","shape":"#, shape.get(), r#","saved":"#, state, "}"];
+        self.history.replace(parts.concat().into());
         self.is_stale = true;
         Ok(())
     }
@@ -384,13 +421,24 @@ impl BattleHandle {
         self.with_retries(|_, _| Ok(Ok(())))
     }
 
+    /// Runs before a call for these viewers. It blocks the first time that they include the spectators.
+    pub(crate) fn decide_on_spectators(&self, viewers: &[Viewer]) {
+        let is_guarded = self.pool.info().guards_spectators && viewers.contains(&Viewer::Spectator);
+        if let Some(find_secret) = self.find_secret.filter(|_| is_guarded) {
+            self.pool.spectator_secret.get_or_init(|| find_secret(&self.pool));
+        }
+    }
+
     fn request(
         &self,
         command: &impl Serialize,
         context: &RulesContext<'_>,
     ) -> Result<String, RulesError> {
         let (battle, seats, lenient) = (self.battle, self.seats, self.is_lenient);
-        let request = Request { command, battle, seats, lenient, muted: self.is_muted, context };
+        let (legacy, muted) = (self.is_legacy, self.is_muted);
+        self.decide_on_spectators(context.views);
+        let secret = self.pool.spectator_secret.get().and_then(Option::as_deref);
+        let request = Request { command, battle, seats, lenient, legacy, secret, muted, context };
         serde_json::to_string(&request).map_err(|error| {
             RulesError::RunnerLost(format!("request could not be serialised: {error}"))
         })

@@ -422,6 +422,11 @@ impl RulesError {
         }
     }
 
+    /// Whether `validate` has thrown what a typo causes, in an author tool. `host.js` has the same text.
+    pub fn is_validate_crash(&self) -> bool {
+        matches!(self, Self::Thrown { message, .. } if message.starts_with("validate() crashed: "))
+    }
+
     /// Creates an error that counts like an exception, and has no stack trace.
     pub fn thrown(message: impl Into<String>) -> Self {
         Self::Thrown { message: message.into(), stack: String::new(), log: Vec::new() }

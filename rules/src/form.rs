@@ -60,7 +60,7 @@ impl Forms {
 }
 
 /// Choices that were accepted earlier in a battle.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct EarlierChoices {
     /// The player's own.
     pub own: Vec<Json>,
@@ -71,22 +71,8 @@ pub struct EarlierChoices {
 #[derive(Serialize)]
 #[serde(tag = "op", rename_all = "lowercase")]
 enum FormQuery<'a> {
-    Validate {
-        seat: usize,
-        forms: &'a RawValue,
-        choice: &'a RawValue,
-    },
-    Probe {
-        seat: usize,
-        forms: &'a RawValue,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        earlier: Option<&'a EarlierChoices>,
-    },
-    Sample {
-        seat: usize,
-        forms: &'a RawValue,
-        draw: u32,
-    },
+    Validate { seat: usize, forms: &'a RawValue, choice: &'a RawValue },
+    Sample { seat: usize, forms: &'a RawValue, draw: u32 },
 }
 
 #[derive(Deserialize)]
@@ -149,18 +135,6 @@ impl BattleHandle {
             return Ok((refused, RulesOutput { log, caught }));
         }
         Err(RulesError::Thrown { message: warnings.join("\n"), stack: String::new(), log })
-    }
-
-    /// Fails if `validate` seems to leave the player no value for one of the forms. Without `earlier`, it has to crash
-    /// for every random and suggested value. The battle can continue after an error.
-    pub fn probe_validate(
-        &mut self,
-        forms: &Forms,
-        earlier: Option<&EarlierChoices>,
-        context: &RulesContext<'_>,
-    ) -> Result<(), RulesError> {
-        let query = FormQuery::Probe { seat: forms.seat, forms: &forms.list, earlier };
-        self.query_forms(&query, context).map(drop)
     }
 
     /// Searches for a random value that the rules do not refuse, for up to about one call's time limit. A value that

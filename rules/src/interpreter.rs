@@ -22,14 +22,16 @@ const ENVIRONMENT: &str = include_str!("js/environment.js");
 const CONTRACT: &str = include_str!("js/contract.js");
 const FORMS: &str = include_str!("js/forms.js");
 const SPECTATORS: &str = include_str!("js/spectators.js");
+const LOCKDOWN: &str = include_str!("js/lockdown.js");
 const HOST: &str = include_str!("js/host.js");
 /// What a runner in Node needs to do the same as [`load`], by name.
-pub(crate) const SCRIPTS: [(&str, &str); 8] = [
+pub(crate) const SCRIPTS: [(&str, &str); 9] = [
     ("globals", GLOBALS),
     ("environment", ENVIRONMENT),
     ("contract", CONTRACT),
     ("forms", FORMS),
     ("spectators", SPECTATORS),
+    ("lockdown", LOCKDOWN),
     ("host", HOST),
     ("common", COMMONJS_PRELUDE),
     ("exports", EXPORTS),
@@ -186,6 +188,7 @@ fn load<'js>(
         contract,
         forms,
         spectators,
+        eval::<Function<'_>>(ctx, "lockdown.js", LOCKDOWN)?,
         native_json(ctx, &Rc::downgrade(&writer))?,
     ))?;
     let () = eval(ctx, "common.js", COMMONJS_PRELUDE)?;
@@ -224,6 +227,14 @@ fn native_json<'js>(
         };
         native.set(name, Function::new(ctx.clone(), function)?)?;
     }
+    let [for_flag, for_links, for_strings] = [writer.clone(), writer.clone(), writer.clone()];
+    let has_links = move || Some(for_flag.upgrade()?.try_borrow().ok()?.has_links);
+    let links = move |value: Value<'js>| for_links.upgrade()?.try_borrow().ok()?.links(&value);
+    let flatten =
+        move |value: Value<'js>| for_strings.upgrade()?.try_borrow().ok()?.flatten(&value);
+    native.set("hasLinks", Function::new(ctx.clone(), has_links)?)?;
+    native.set("links", Function::new(ctx.clone(), links)?)?;
+    native.set("flatten", Function::new(ctx.clone(), flatten)?)?;
     Ok(native)
 }
 

@@ -107,11 +107,6 @@ fn decompress(previous: &str, frame: &[u8]) -> Option<String> {
     String::from_utf8(document).ok()
 }
 
-/// Returns the state in a document.
-pub fn state_of(document: &str) -> Option<&str> {
-    split(document).map(|(_, state)| state)
-}
-
 /// Returns a document's first two lines, and its third.
 fn split(document: &str) -> Option<(&str, &str)> {
     let (end, _) = document.match_indices('\n').nth(1)?;

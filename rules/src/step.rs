@@ -87,6 +87,7 @@ impl BattleHandle {
         viewers: &[Viewer],
         context: &RulesContext<'_>,
     ) -> Result<ComputedStep, RulesError> {
+        self.decide_on_spectators(viewers);
         let request = StepRequest::new(command, forms, viewers);
         self.send_tentatively(&request, command.may_load(), context)
     }
@@ -100,6 +101,7 @@ impl BattleHandle {
         context: &RulesContext<'_>,
         round: &mut Round,
     ) -> Option<PendingCall> {
+        self.decide_on_spectators(viewers);
         self.begin(&StepRequest::new(command, forms, viewers), context, round)
     }
 }

@@ -3,6 +3,8 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
+#[path = "cluster_calls/safeguards.rs"]
+mod safeguards;
 mod support;
 
 use serde_json::{Value as Json, json};
@@ -230,7 +232,7 @@ fn step_gives_the_views_of_separate_calls_and_omits_one_that_fails() {
     );
     let step = compute(&mut battle, &[Viewer::Seat(1), Viewer::Seat(0)]);
     let state = step.result.unwrap().state;
-    battle.with_context(|handle, context| handle.set_state(&state, context)).unwrap();
+    battle.with_context(|handle, context| handle.set_state(("{}", &state), context)).unwrap();
     battle.views = vec![Viewer::Seat(0)];
     assert_eq!(step.restored.unwrap().views, battle.execute(&RulesCommand::View).unwrap().views);
 }

@@ -398,7 +398,7 @@ fn failing_validate_has_its_line_and_its_move_is_played_once_it_is_fixed() {
     let mut bench = bench(COUNTING);
     bench.reload(with("ad > 0"), AT);
     let scene = to_json(bench.choose(0, &json!(5), AT).unwrap());
-    assert!(scene["fault"]["message"].as_str().unwrap().starts_with("ReferenceError"), "{scene}");
+    assert!(scene["fault"]["message"].as_str().unwrap().contains("ReferenceError"), "{scene}");
     assert_eq!((&scene["fault"]["step"], marked_line(&scene["fault"])), (&json!(1), 10));
     assert_eq!(chosen(&to_json(bench.reload(with("add > 0"), AT))), [json!([0, 5])]);
 }

@@ -131,6 +131,25 @@ fn lend(value: &Value<'_>) -> qjs::JSValue {
     unsafe { qjs::JS_DupValue(value.ctx().as_raw().as_ptr(), value.as_raw()) }
 }
 
+/// Returns a number that no other object has while this one is alive.
+#[inline]
+pub fn address_of(object: &Value<'_>) -> usize {
+    // SAFETY: this only reads the value, and follows no pointer.
+    unsafe { qjs::JS_VALUE_GET_PTR(object.as_raw()) }.addr()
+}
+
+/// Returns a flat copy of a *rope*, which is how QuickJS keeps a long result of `+`, and `None` for any other value. By `==`, a
+/// rope differs from an equal flat string, such as one that was parsed.
+#[inline]
+pub fn flattened<'js>(value: &Value<'js>) -> Result<Option<Value<'js>>> {
+    let (ctx, raw) = (value.ctx(), value.as_raw());
+    // SAFETY: the value belongs to the context, and the caller owns the returned string.
+    unsafe {
+        let is_rope = qjs::JS_VALUE_GET_TAG(raw) == qjs::JS_TAG_STRING_ROPE;
+        is_rope.then(|| owned(ctx, qjs::JS_ToString(ctx.as_raw().as_ptr(), raw))).transpose()
+    }
+}
+
 /// What a plain object or array has besides its values.
 pub struct Layout<'js> {
     /// `None` for an array.

@@ -129,19 +129,22 @@ impl BattleHandle {
         }
         self.release_slot();
         let is_exclusive = is_retry || self.is_large() && self.pool.has_room_for_exclusive();
-        let slot =
-            match if is_exclusive { self.pool.acquire_exclusive() } else { self.pool.acquire() } {
-                Ok(slot) => slot,
-                Err(NoRunner::AtBound(shortage)) => return Ok(Err(shortage.into())),
-                // The runner may have been killed while it was loading the rules.
-                Err(NoRunner::Failed(error @ RulesError::RunnerLost(_))) => {
-                    return Err(RunnerLoss::DuringCall(error));
-                }
-                // These rules have loaded before, so no battle is to blame.
-                Err(NoRunner::Failed(error)) => {
-                    return Ok(Err(RulesError::RunnerLost(format!("failed to start: {error}"))));
-                }
-            };
+        let slot = match if is_exclusive {
+            self.pool.acquire_exclusive(self.is_legacy)
+        } else {
+            self.pool.acquire(self.is_legacy)
+        } {
+            Ok(slot) => slot,
+            Err(NoRunner::AtBound(shortage)) => return Ok(Err(shortage.into())),
+            // The runner may have been killed while it was loading the rules.
+            Err(NoRunner::Failed(error @ RulesError::RunnerLost(_))) => {
+                return Err(RunnerLoss::DuringCall(error));
+            }
+            // These rules have loaded before, so no battle is to blame.
+            Err(NoRunner::Failed(error)) => {
+                return Ok(Err(RulesError::RunnerLost(format!("failed to start: {error}"))));
+            }
+        };
         (self.slot, self.heap) = (Some(slot.clone()), 0);
         self.replay_in(slot)
     }

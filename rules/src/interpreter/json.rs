@@ -7,9 +7,10 @@ use rquickjs::{Ctx, Value};
 use rustc_hash::FxHashMap;
 use serverv2_objects::Reader;
 
-use self::walk::{Known, Walk};
+use self::walk::{Known, Walk, Walked};
 use crate::{attachments, patch};
 
+mod survey;
 mod walk;
 
 /// Maximum number of values in one document, and in all of an interpreter. Each takes about 50 bytes.
@@ -46,6 +47,8 @@ pub(super) struct JsonWriter<'js> {
     values: usize,
     /// The attachments of the current call, and its battle.
     attachments: Option<(u64, String)>,
+    /// Whether the last value was a state that has an object in several places.
+    pub(super) has_links: bool,
 }
 
 impl<'js> JsonWriter<'js> {
@@ -56,6 +59,7 @@ impl<'js> JsonWriter<'js> {
             documents: FxHashMap::default(),
             values: 0,
             attachments: None,
+            has_links: false,
         })
     }
 
@@ -90,7 +94,8 @@ impl<'js> JsonWriter<'js> {
             is_state,
             DOCUMENT_VALUES_MAX.min(VALUES_MAX.saturating_sub(self.values)),
         );
-        let (patch, values) = walk.run(&mut document.known, value)?;
+        let Walked { patch, values, has_links } = walk.run(&mut document.known, value)?;
+        self.has_links = has_links;
         let is_first = document.text.is_empty();
         if !patch::is_empty(&patch) {
             document.text = patch::apply(&patch, &document.text)?;
@@ -111,6 +116,21 @@ impl<'js> JsonWriter<'js> {
         self.values += values;
         documents.push(Document { values, ..document });
         Some(result)
+    }
+
+    /// See [`survey::links`].
+    pub(super) fn links(&self, value: &Value<'js>) -> Option<String> {
+        self.caught(survey::links(&self.reader, value))?
+    }
+
+    /// See [`survey::flatten`].
+    pub(super) fn flatten(&self, value: &Value<'js>) -> Option<()> {
+        self.caught(survey::flatten(&self.reader, value))
+    }
+
+    /// The only exception is a lack of memory, which fails the call anyway.
+    fn caught<T>(&self, result: rquickjs::Result<T>) -> Option<T> {
+        result.inspect_err(|_| drop(self.ctx.catch())).ok()
     }
 
     /// Appends the call's attachments to its reply. If it has failed, the battle's next ones are whole.

@@ -6,10 +6,11 @@
 (/** @type {{ shown(value: unknown): string }} */ environment) => {
   'use strict';
   const { shown } = environment;
-  const { Array, Map, Math, Number, Object, Set, String, Symbol, TypeError } = globalThis;
+  const { Array, Map, Math, Number, Object, Reflect, Set, String, Symbol, TypeError } = globalThis;
   const { stringify } = JSON;
   const { isArray, prototype: LIST } = Array;
-  const { getPrototypeOf, prototype: PLAIN, values } = Object;
+  const { getOwnPropertyNames, getOwnPropertySymbols, getPrototypeOf, hasOwn, keys, prototype: PLAIN, values } = Object;
+  const { __lookupGetter__: getterOf } = PLAIN;
 
   /** Warnings of one call or of loading; further ones are dropped. */
   const WARNINGS_MAX = 10;
@@ -27,6 +28,8 @@
   /** Optional functions whose names rules may also use for values of their own. Only a misspelt function is reported. */
   const UNRESERVED = ['optional', 'suggest', 'continuesTurn', 'out'];
   const SETTINGS = { wire: ['plain', 'battle'], views: ['choice', 'message'], replicate: ['choices', 'state'] };
+  /** Exports without which a secret is revealed, or a battle has another result. */
+  const DECISIVE = ['view', 'turns', 'timeout', 'leave', 'checkTeam', 'out'];
   const EXPORTS = [...REQUIRED, ...OPTIONAL, ...Object.keys(SETTINGS), 'teams', 'valueBytes', 'hasBots'];
 
   /** @type {string[]} */
@@ -35,6 +38,15 @@
   /** @param {string} text */
   function warn(text) {
     if (warnings.length < WARNINGS_MAX && !warnings.includes(text)) warnings.push(text);
+  }
+
+  /** The call's first warning about something that silently changes a result. @type {string | null} */
+  let mistake = null;
+
+  /** Warns of something for which the tools refuse a new pack. @param {string} text */
+  function warnOfMistake(text) {
+    mistake ??= text;
+    warn(text);
   }
 
   /** The warnings about exports that would reveal a secret or change how battles are played. @type {string[]} */
@@ -91,7 +103,7 @@
     if (missing.length > 0) throw new TypeError(`the rules are missing required functions: ${missing.join(', ')}`);
     for (const name of OPTIONAL.filter((it) => rules[it] === undefined)) {
       if (candidates.some((it) => isObject(it) && typeof it[name] === 'function')) {
-        (name === 'view' ? refuse : warn)(`${name}() is exported outside the rules object and is ignored: make it a member of that object`);
+        (DECISIVE.includes(name) ? refuse : warn)(`${name}() is exported outside the rules object and is ignored: make it a member of that object`);
       }
     }
     return rules;
@@ -131,7 +143,7 @@
     const unknown = names.filter((name) => !EXPORTS.includes(name) && name !== 'name');
     for (const known of [...EXPORTS, ...UNRESERVED, 'turns'].filter((name) => rules[name] === undefined)) {
       const name = unknown.find((it) => isMisspelt(rules, it, known));
-      if (name !== undefined) (known === 'turns' ? refuse : warn)(`the rules have \`${name}\` but no \`${known}\`: is it misspelt?`);
+      if (name !== undefined) (known !== 'view' && DECISIVE.includes(known) ? refuse : warn)(`the rules have \`${name}\` but no \`${known}\`: is it misspelt?`);
     }
     if (rules.view) return 'view';
     const misspelt = names.find((name) => resembles(name, 'view') && typeof rules[name] === 'function');
@@ -204,49 +216,106 @@
     return true;
   }
 
-  /** Whether no object of a state is in two places or has a `toJSON`. It notes no paths, and so is quick. @param {any} state */
-  function isTree(state) {
-    const objects = new Set([state]);
-    for (const object of objects) {
-      if (typeof object.toJSON === 'function') return false;
-      const members = values(object);
-      for (let at = members.length; at-- > 0; ) {
-        const member = members[at];
-        if (typeof member !== 'object' || member === null) continue;
-        if (objects.has(member)) return false;
-        objects.add(member);
-      }
-    }
-    return true;
+  /**
+   * @typedef {(string | number)[]} Path
+   * @typedef {{ path: Path, object: object, loss: string }} Hidden An object of which JSON drops a part.
+   *
+   * @typedef {object} Survey
+   * @property {boolean} isPlain As by `isPlainData`, which would take another pass.
+   * @property {Path[][]} links The places of each object that has several.
+   * @property {Path[]} bare The objects without a prototype.
+   * @property {Path[]} dates
+   * @property {Hidden[]} hidden
+   */
+
+  /** @param {any} root @param {Path} path */
+  const valueAt = (root, path) => path.reduce((parent, key) => parent?.[key], root);
+  /** @param {Path} path */
+  const pathText = (path) => (path.length === 0 ? 'its top' : `.${path.join('.')}`);
+
+  /** Says what JSON drops of an object that is not an instance. @param {any} object @param {string[]} names Its keys. @returns {string | null} */
+  function hiddenIn(object, names) {
+    for (let at = 0; at < names.length; at += 1) if (getterOf.call(object, names[at]) !== undefined) return `the getter \`${names[at]}\``;
+    const all = getOwnPropertyNames(object);
+    if (all.length > names.length) return `the non-enumerable property \`${all.find((it) => !names.includes(it))}\``;
+    return getOwnPropertySymbols(object).length > 0 ? 'a symbol as a key' : null;
   }
 
-  /** @param {any} root @param {string[]} path */
-  const valueAt = (root, path) => path.reduce((parent, key) => parent?.[key], root);
-
   /**
-   * Finds what a state's JSON holds in another way than the state.
-   * @param {any} state
-   * @returns {{ shared: string[][][], dates: string[][] }} The paths of each object that is in several places, and of each `Date`.
+   * Finds what a state's JSON holds in another way than the state. `interpreter/json/survey.rs` does the same for plain data.
+   * @param {any} state It must have been serialised, which rules out cycles.
+   * @returns {Survey}
    */
   function survey(state) {
-    if (isTree(state)) return { shared: [], dates: [] };
-    /** @type {Map<any, string[][]>} */
-    const places = new Map([[state, [[]]]]);
-    const [shared, dates] = [[], []];
-    for (const [object, [path]] of places) {
+    /** @type {Survey} */
+    const found = { isPlain: isObject(state), links: [], bare: [], dates: [], hidden: [] };
+    /** Each object, with the number of its parent and its key there. */
+    const [objects, parents, ownKeys] = [isObject(state) ? [state] : [], [-1], ['']];
+    /** Each object's number, or its entry in `links`. @type {Map<object, number | Path[]>} */
+    const known = new Map([[state, 0]]);
+    /** @param {number} at @returns {Path} */
+    const pathTo = (at) => (at === 0 ? [] : [...pathTo(parents[at]), ownKeys[at]]);
+    for (let at = 0; at < objects.length; at += 1) {
+      const object = objects[at];
+      const prototype = getPrototypeOf(object);
+      const names = isArray(object) ? null : keys(object);
+      let loss = null;
+      if (names === null ? prototype !== LIST || values(object).length !== object.length : prototype !== PLAIN) found.isPlain = false;
       if (typeof object.toJSON === 'function') {
-        if (PLAIN.toString.call(object) === '[object Date]') dates.push(path);
+        found.isPlain = false;
+        if (PLAIN.toString.call(object) === '[object Date]') found.dates.push(pathTo(at));
+        else if (hasOwn(object, 'toJSON')) found.hidden.push({ path: pathTo(at), object, loss: 'a toJSON method' });
         continue;
       }
-      for (const key of Object.keys(object)) {
+      if (names === null) loss = prototype === LIST ? null : 'an instance of a subclass of Array';
+      else if (prototype === PLAIN || prototype === null) loss = hiddenIn(object, names);
+      if (loss !== null) found.hidden.push({ path: pathTo(at), object, loss });
+      if (prototype === null) found.bare.push(pathTo(at));
+      for (let next = 0, count = (names ?? object).length; next < count; next += 1) {
+        const key = names === null ? next : names[next];
         const member = object[key];
-        if (!isObject(member) || (isArray(object) && !(key < object.length))) continue;
-        const known = places.get(member);
-        if (known === undefined) places.set(member, [[...path, key]]);
-        else if (known.push([...path, key]) === 2) shared.push(known);
+        if (typeof member !== 'object') {
+          found.isPlain &&= typeof member === 'string' || typeof member === 'boolean' || Number.isFinite(member) || (member === undefined && names !== null);
+          continue;
+        }
+        if (member === null) continue;
+        let places = known.get(member);
+        if (places === undefined) {
+          known.set(member, objects.push(member) - 1);
+          parents.push(at);
+          ownKeys.push(key);
+          continue;
+        }
+        if (typeof places === 'number') {
+          places = [pathTo(places)];
+          known.set(member, places);
+          found.links.push(places);
+        }
+        places.push([...pathTo(at), key]);
       }
     }
-    return { shared, dates };
+    return found;
+  }
+
+  /** @param {string} what @param {Hidden} hidden */
+  const hiddenText = (what, { path, loss }) => lossText(what, loss, pathText(path));
+
+  /** Leaves out the places that only the result of `save` has. @param {Path[][]} links @param {unknown} state */
+  function linksIn(links, state) {
+    const ownOf = (/** @type {Path[]} */ paths) => {
+      const object = paths.map((path) => valueAt(state, path)).find(isObject);
+      return object === undefined ? [] : paths.filter((path) => valueAt(state, path) === object);
+    };
+    return links.map(ownOf).filter((paths) => paths.length > 1);
+  }
+
+  /** The JSON of a part of a loaded state, or null if it has none. @param {unknown} value */
+  function textOf(value) {
+    try {
+      return stringify(value);
+    } catch {
+      return null;
+    }
   }
 
   /**
@@ -368,7 +437,7 @@
     if (named?.every((it) => isSeat(it, seats)) && new Set(named).size === named.length) {
       return { sides: sides.filter((/** @type {number[]} */ side) => side.length > 0) };
     }
-    warn(`the \`sides\` that end() returns are ignored: they must be lists that name no seat (${seatNumbers(seats)}) twice, not ${quoted(sides)}`);
+    warnOfMistake(`the \`sides\` that end() returns are ignored: they must be lists that name no seat (${seatNumbers(seats)}) twice, not ${quoted(sides)}`);
     return null;
   }
 
@@ -382,9 +451,14 @@
     isPlainData,
     survey,
     warn,
+    warnOfMistake,
+    firstMistake: () => mistake,
 
     /** @returns {string[]} The warnings since this was last called. */
-    takeWarnings: () => (warnings.length === 0 ? [] : warnings.splice(0)),
+    takeWarnings() {
+      mistake = null;
+      return warnings.length === 0 ? [] : warnings.splice(0);
+    },
 
     /** Finds and checks the rules of a bundle. @param {any[]} exported */
     readExports(exported) {
@@ -420,38 +494,58 @@
       return found && lossText(what, found.loss, found.path);
     },
 
+    hiddenText,
+
+    /** Returns what is stored beside a state's JSON, if anything. @param {Survey} found Of the state as it is saved. @param {unknown} state */
+    shapeOf({ links, bare }, state) {
+      const own = links.length === 0 ? links : linksIn(links, state);
+      return own.length + bare.length === 0 ? null : { links: own, bare };
+    },
+
+    /** @param {unknown} saved @param {Path[]} paths */
+    removePrototypes(saved, paths) {
+      for (const path of paths) Object.setPrototypeOf(valueAt(saved, path), null);
+    },
+
     /**
-     * Returns a function that warns if, by then, one of the copies that JSON has made of a shared object was changed alone.
-     * @param {unknown} restored
-     * @param {string[][][]} shared From `survey` of the state before it went through JSON.
+     * Joins the copies that JSON has made of a shared object, unless `load` has done so or has made them differ. Nothing says
+     * whether a change to such an object is meant for all its places, as with `current`, or for one, as with `fill([])`.
+     * @param {unknown} state
+     * @param {Path[][]} links
+     * @returns {() => string | null} Says which of them has changed since.
      */
-    watchCopies(restored, shared) {
-      const copies = shared.map((paths) => paths.map((path) => ({ path: path.join('.'), object: valueAt(restored, path) })));
+    link(state, links) {
+      /** @type {{ object: unknown, text: string | null, places: Path[] }[]} */
+      const joined = [];
+      for (const [first, ...others] of links) {
+        const object = valueAt(state, first);
+        const text = isObject(object) ? textOf(object) : null;
+        const copies = others.filter((path) => text !== null && valueAt(state, path) !== object && textOf(valueAt(state, path)) === text);
+        for (const path of copies) Reflect.set(valueAt(state, path.slice(0, -1)), path.at(-1), object);
+        if (copies.length > 0) joined.push({ object, text, places: [first, copies[0]] });
+      }
       return () => {
-        for (const [first, ...others] of copies) {
-          const other = others.find((it) => stringify(it.object) !== stringify(first.object));
-          if (other === undefined) continue;
-          return warn(`the state had one object at .${first.path} and at .${other.path}, which JSON turned into two, and a later step changed only one: keep an index or an id in one place, or copy the object`);
-        }
+        const places = joined.find(({ object, text }) => textOf(object) !== text)?.places.map(pathText);
+        return places ? `the state has one object at ${places.join(' and at ')}, and a later step has changed it: keep an index or an id in one place, or copy the object` : null;
       };
     },
 
-    /** Says which `Date` is still a text in a state that was loaded and saved again. @param {unknown} saved @param {string[][]} dates */
-    findUnrevived(saved, dates) {
-      const path = dates.find((it) => typeof valueAt(saved, it) === 'string');
-      return path ? `the result of save() has a Date at .${path.join('.')}, which JSON turns into a text and load() does not revive` : null;
+    /** Says what is still missing from a state that was loaded and saved again. @param {unknown} saved @param {Path[]} dates @param {Hidden[]} hidden */
+    findUnrevived(saved, dates, hidden) {
+      const date = dates.find((it) => typeof valueAt(saved, it) === 'string');
+      if (date) return `the result of save() has a Date at .${date.join('.')}, which JSON turns into a text and load() does not revive`;
+      const revived = new Set(hidden.length === 0 ? [] : survey(saved).hidden.map(({ path }) => stringify(path)));
+      const lost = hidden.find(({ path }) => !revived.has(stringify(path)));
+      return lost ? `${hiddenText('the result of save()', lost)} and load() does not revive` : null;
     },
 
-    /** Throws if a state has one mutable object in two places, which its JSON would turn into two. @param {unknown} state */
-    checkUnshared(state) {
-      const paths = new Map();
-      const visit = (/** @type {any} */ value, /** @type {string} */ path) => {
-        if (!isObject(value) || Object.isFrozen(value) || typeof value.toJSON === 'function') return;
-        if (paths.has(value)) throw new TypeError(`the state has the same object at ${paths.get(value)} and ${path}, which JSON cannot represent`);
-        paths.set(value, path);
-        for (const key of Object.keys(value)) if (isObject(value[key])) visit(value[key], `${path}.${key}`);
-      };
-      visit(state, '');
+    /** Throws if a checkpoint has a part of the state that its JSON would change. @param {unknown} saved @param {Survey} found Of `saved`. @param {unknown} state */
+    checkCheckpoint(saved, { links, bare, hidden }, state) {
+      const shared = linksIn(links, state).find(([path]) => !Object.isFrozen(valueAt(state, path)));
+      if (shared) throw new TypeError(`the state has the same object at ${pathText(shared[0])} and ${pathText(shared[1])}, which JSON cannot represent`);
+      const all = [...hidden, ...bare.map((path) => ({ path, object: valueAt(saved, path), loss: 'an object without a prototype' }))];
+      const lost = all.find(({ path, object }) => valueAt(state, path) === object && typeof object.toJSON !== 'function');
+      if (lost) throw new TypeError(hiddenText('the result of save()', lost));
     },
 
     /** Checks the result of `start` or `load`. @param {unknown} state @param {string} name */
@@ -465,7 +559,7 @@
       if (!isObject(result) || !isObject(state) || result === state) return;
       const keys = Object.keys(state);
       if (keys.length > 0 && keys.every((key) => key in result)) {
-        warn(`${name}() returns a new state, which is ignored: modify the state argument instead`);
+        warnOfMistake(`${name}() returns a new state, which is ignored: modify the state argument instead`);
       }
     },
 

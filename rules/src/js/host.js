@@ -1,14 +1,14 @@
 // biome-ignore-all lint/suspicious/noShadowRestrictedNames: rules may change the global ones, which then count for them alone.
 // biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
 // Plays battles by a studio's rules. The server's interpreter and Node load this same file, so a battle comes out the
-// same in both. Evaluates to a function that takes the values of environment.js, contract.js, forms.js and
-// spectators.js, and returns the host. The interpreter also passes the functions of `interpreter/json.rs`.
+// same in both. Evaluates to a function that takes the values of environment.js, contract.js, forms.js,
+// spectators.js and lockdown.js, and returns the host. The interpreter also passes the functions of `interpreter/json.rs`.
 //
 // Any function of the rules may return a promise, so a call runs in steps: the driver calls `enter`, then alternates
 // between running all promise jobs and calling `leave`, until `leave` returns the answer.
-(/** @type {any} */ environment, /** @type {any} */ contract, /** @type {any} */ forms, /** @type {any} */ spectators, /** @type {any} */ native) => {
+(/** @type {any} */ environment, /** @type {any} */ contract, /** @type {any} */ forms, /** @type {any} */ spectators, /** @type {() => void} */ lockDown, /** @type {any} */ native) => {
   'use strict';
-  const { Array, Error, Map, Promise, String } = globalThis;
+  const { Array, Error, Map, Promise, String, console } = globalThis;
   const { parse, stringify } = JSON;
   const { shown } = environment;
 
@@ -47,13 +47,18 @@
   let loaded;
   /**
    * `timedOut` is a seat that has lost because nothing could be chosen for it. `listed` is the JSON of each seat's offers.
-   * @type {Map<number, { value: any, timedOut?: number, listed?: string[][] }>}
+   * `findChange` is from `contract.link`.
+   * @type {Map<number, { value: any, timedOut?: number, listed?: string[][], findChange?: () => string | null }>}
    */
   const battles = new Map();
   /** The call under way. @type {Call | null} */
   let call = null;
   /** The last form that `choices` has offered. Most rules offer the same one at every step. */
   let lastForm = { text: '', schema: {}, offer: '' };
+  /** The path of the first secret that a spectators' view has had. No later one is shown, or its absence would reveal that secret. @type {string | null} */
+  let withheldFor = null;
+
+  class Unsettled extends Error {}
 
   /** @param {any} value */
   const isPromise = (value) => typeof value?.then === 'function';
@@ -76,7 +81,7 @@
 
   /** The value of a promise after all jobs have run. @param {Pending} pending */
   function resultOf({ name, isSettled, isRejected, value }) {
-    if (!isSettled) throw new Error(`${name}() returned a promise that never settles: rules have no timers, files or network`);
+    if (!isSettled) throw new Unsettled(`${name}() returned a promise that never settles: rules have no timers, files or network`);
     if (isRejected) throw value;
     return value;
   }
@@ -138,16 +143,38 @@
   /** @param {Viewer} viewer */
   const isGuarded = (viewer) => viewer === 'spectator' && loaded.about.guards_spectators;
 
+  /** @param {string} secret */
+  const warnOfSecret = (secret) => contract.warn(`spectators get no view, because not every player sees ${secret}: hide it from 'spectator', or export \`spectators: true\``);
+
+  /** Whether no spectator of these rules gets a view. The tools show each state's own verdict. */
+  function isWithheld() {
+    const secret = call.request.lazy ? (call.request.secret ?? withheldFor) : null;
+    if (secret !== null) warnOfSecret(secret);
+    return secret !== null;
+  }
+
+  /** Like `spectators.findSecret`, but one secret decides for all later states. @param {unknown} shown @param {unknown[]} views @param {unknown} state */
+  function findSecret(shown, views, state) {
+    if (!call.request.lazy) return spectators.findSecret(shown, views, state);
+    return (withheldFor ??= spectators.findSecret(shown, views, state));
+  }
+
+  /** Looks for a latent secret in a battle, which must not go on afterwards. @param {any} request */
+  function latentSecretOf(request) {
+    const viewers = ['spectator', ...perSeat(request).keys()];
+    return spectators.findLatentSecret(stateOf(request.battle), (state) => viewers.map((viewer) => stringify(unobtrusively(loaded.viewName, state, viewer))));
+  }
+
   /**
    * Whether spectators may get their view. Each one is checked here, unless the rules have opted out.
    * @param {string[]} texts The JSON of their view, and then of each seat's.
    * @param {unknown} state
    */
   function mayShow(texts, state) {
-    const secret = texts.every((it) => it === texts[0]) ? null : spectators.findSecret(parse(texts[0]), texts.slice(1).map((it) => parse(it)), state);
+    const secret = texts.every((it) => it === texts[0]) ? null : findSecret(parse(texts[0]), texts.slice(1).map((it) => parse(it)), state);
     if (secret === null) return true;
     call.spectatorSecret ??= secret;
-    if (call.request.lazy) contract.warn(`spectators get no view, because not every player sees ${secret}: hide it from 'spectator', or export \`spectators: true\``);
+    if (call.request.lazy) warnOfSecret(secret);
     return false;
   }
 
@@ -176,6 +203,10 @@
       if (to !== 'all' && viewer !== to && viewer !== 'report') continue;
       const seats = isGuarded(viewer) ? [...call.schemas.keys()] : null;
       const addView = (/** @type {string} */ text) => message.views.push(`"${viewer}":${text}`);
+      if (seats !== null && isWithheld()) {
+        addView(HIDDEN_VIEW);
+        continue;
+      }
       const add = (/** @type {boolean | string} */ changes) => {
         if (changes === false) return undefined;
         if (changes !== true) return message.changes.push(`"${viewer}":${changes}`);
@@ -267,7 +298,7 @@
 
   /** @param {unknown} entry */
   function formJson(entry) {
-    if (loaded.misspeltValidate) contract.warn(`the rules have \`${loaded.misspeltValidate}\` but no \`validate\`: is it misspelt?`);
+    if (loaded.misspeltValidate) contract.warnOfMistake(`the rules have \`${loaded.misspeltValidate}\` but no \`validate\`: is it misspelt?`);
     return json(entry, 'a form', 'returned');
   }
 
@@ -318,7 +349,7 @@
       try {
         result = rules.validate ? unobtrusively('validate', stateOf(battle), seat, value) : null;
       } catch (error) {
-        if (!call.request.lazy) throw error;
+        if (!call.request.lazy && isCrash(error)) throw asCrash(error);
         return next();
       }
       return isPromise(result) ? result.then(decide, next) : decide(result);
@@ -338,11 +369,14 @@
   /** Like `observe`, but notes a change to the state, which the server then undoes. @returns {Steps} */
   function* inspect(/** @type {string} */ name, /** @type {unknown} */ state, /** @type {unknown[]} */ ...given) {
     const before = snapshot(state);
-    const result = yield* observe(name, state, ...given);
-    if (snapshot(state) === before) return result;
-    call.hasChangedState = true;
-    contract.warn(`${name}() changes the state, but a replay does not call it: change the state in choose()`);
-    return result;
+    try {
+      return yield* observe(name, state, ...given);
+    } finally {
+      if (snapshot(state) !== before) {
+        call.hasChangedState = true;
+        contract.warn(`${name}() changes the state, but a replay does not call it: change the state in choose()`);
+      }
+    }
   }
 
   /** @param {unknown} state @param {number} seat @returns {Steps} */
@@ -350,11 +384,28 @@
     return rules.suggest ? contract.readList(yield* inspect('suggest', state, seat), 'suggest') : [];
   }
 
+  /**
+   * Whether `validate` has thrown what a typo or an exceeded limit causes. A library throws other errors to refuse a value.
+   * @param {any} error It is null if the interpreter has no memory for one.
+   */
+  const isCrash = (error) =>
+    error === null || error instanceof Unsettled || ['TypeError', 'ReferenceError', 'InternalError'].includes(error?.name) || error?.message === 'Maximum call stack size exceeded';
+
+  /** Marks an error for the tools. `RulesError::is_validate_crash` has the same text. @param {any} error */
+  const asCrash = (error) => (call.request.lazy ? error : { name: 'validate() crashed', message: messageOf(error), stack: error?.stack });
+
   /** @param {unknown} state @param {number} seat @param {unknown} value @returns {Steps} The text from `validate`, or null. */
   function* refusalOf(state, seat, value) {
     // A tentative step runs once, and is undone after a refusal.
     const check = call.request.tentative ? observe : inspect;
-    return rules.validate ? contract.readRefusal(yield* check('validate', state, seat, value), 'validate') : null;
+    try {
+      return rules.validate ? contract.readRefusal(yield* check('validate', state, seat, value), 'validate') : null;
+    } catch (error) {
+      if (call.request.lenient || isCrash(error)) throw asCrash(error);
+      // Its text may contain a secret, so only the author gets it.
+      console.log(error);
+      return contract.readRefusal(false, 'validate');
+    }
   }
 
   /** @param {any} request @returns {any[]} */
@@ -369,58 +420,9 @@
     return refused && [...refused.slice(0, 2 * REFUSAL_CHARS_MAX)].slice(0, REFUSAL_CHARS_MAX).join('');
   }
 
-  /** Whether an error is of a kind that a typo causes. A library throws others to refuse a value. @param {any} error */
-  const isCrash = (error) => error?.name === 'TypeError' || error?.name === 'ReferenceError';
-
-  /**
-   * Throws if `validate` seems to leave a player no value for a form.
-   * @param {unknown} state
-   * @param {{ seat: number, earlier?: { own: unknown[], others: unknown[] } }} request A trial has no `earlier` choices.
-   * @param {object} schema
-   * @returns {Steps}
-   */
-  function* probeValidate(state, { seat, earlier }, schema) {
-    const fitting = (/** @type {unknown[]} */ values = []) => values.filter((value) => forms.check([schema], value) === null);
-    const own = fitting(earlier?.own);
-    // A player who has used the form may be avoiding a defeat, and a trial has seen no real value fail.
-    const needsProof = earlier === undefined || own.length > 0;
-    /** @type {any[]} */
-    const failures = [];
-    /** @param {unknown[]} values @param {boolean} countsRefusal @returns {Steps} Whether one shows that `validate` works. */
-    function* clears(values, countsRefusal) {
-      for (const value of values) {
-        try {
-          const refusal = contract.readRefusal(yield* observe('validate', state, seat, value), 'validate');
-          if (refusal === contract.CANNOT_CHECK) failures.push(new TypeError('it must return nothing to accept a value, or a string to refuse it'));
-          else if (refusal === null || countsRefusal) return true;
-        } catch (error) {
-          if (countsRefusal && !isCrash(error)) return true;
-          failures.push(error);
-        }
-      }
-      return false;
-    }
-    if (yield* clears([...own, ...fitting(earlier?.others)], needsProof)) return;
-    if (yield* clears(forms.fallbacks(schema), earlier === undefined)) return;
-    try {
-      if (yield* clears(forms.samples([schema], yield* suggestions(state, seat), 1, false), earlier === undefined)) return;
-    } catch (error) {
-      tolerate('suggest()', error);
-    }
-    if (failures.length === 0) return;
-    const error = new Error(`validate() fails for every value that it does not refuse, of those tried for player ${seat}: ${messageOf(failures[0])}`);
-    throw Object.assign(error, { stack: failures[0]?.stack ?? '' });
-  }
-
-  /** Handles `validate`, `probe` or `sample`, which only read the state. @param {any} request @returns {Steps} A member of the answer. */
+  /** Handles `validate` or `sample`, which only read the state. @param {any} request @returns {Steps} A member of the answer. */
   function* queryForms(request) {
     const { op, battle, seat, draw, check } = request;
-    if (op === 'probe') {
-      const before = snapshot(stateOf(battle));
-      for (const schema of rules.validate ? schemasOf(request) : []) yield* probeValidate(stateOf(battle), request, schema);
-      call.hasChangedState = snapshot(stateOf(battle)) !== before;
-      return '"refused":null';
-    }
     if (op === 'validate') return `"refused":${stringify(yield* checkValue(request))}`;
     return `"samples":${stringify(forms.samples(schemasOf(request), yield* suggestions(stateOf(battle), seat), draw, check))}`;
   }
@@ -439,6 +441,8 @@
       if (!loaded.about.saves) throw new Error('the rules do not define save() and load()');
       return create('load', battle, saved, tell);
     },
+    // As a tentative step, it gives the author's tools the state that a cluster would store.
+    look: () => {},
     choose: ({ battle, seat, choice }) => mutate('choose', battle, seat, unwrapped(choice), tell),
     timeout: ({ battle, seat }) => {
       if (rules.timeout) return mutate('timeout', battle, seat, tell);
@@ -547,6 +551,10 @@
     const attaches = native && lazy && op !== 'leave' && !rules.view?.$returnsJson && !viewers.some(isGuarded);
     for (const viewer of viewers) {
       try {
+        if (isGuarded(viewer) && isWithheld()) {
+          seen.push(`"${viewer}":${HIDDEN_VIEW}`);
+          continue;
+        }
         if (attaches) {
           const view = loaded.viewName === null ? state : yield* observe(loaded.viewName, state, viewer);
           if (native.attach(view, battle, viewer)) continue;
@@ -566,7 +574,7 @@
   /** What is wrong with a state by the author's own word, and what each seat must not learn. @returns {Steps} */
   function* broken(/** @type {unknown} */ state) {
     const wrong = rules.invariant ? contract.readInvariant(yield* observe('invariant', state)) : null;
-    const checks = { wrong, hidden: perSeat(call.request), forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: perSeat(call.request), uses_globals: call.usesGlobals, unsound: call.unsound, spectator_secret: call.spectatorSecret };
+    const checks = { wrong, hidden: perSeat(call.request), forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: perSeat(call.request), uses_globals: call.usesGlobals, unsound: call.unsound ?? contract.firstMistake(), spectator_secret: call.spectatorSecret };
     for (const [seat, schemas] of call.schemas.entries()) {
       if (rules.hidden) checks.hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
       // Called here so that its failure belongs to a step, which can be replayed.
@@ -589,6 +597,8 @@
     const pending = isPromise(acted) ? track(acted, request.op) : null;
     yield;
     if (pending !== null) resultOf(pending);
+    if (!request.legacy) lockDown();
+    call.unsound ??= battles.get(request.battle)?.findChange?.() ?? null;
     for (const observation of call.observations) {
       try {
         resultOf(observation);
@@ -598,27 +608,51 @@
     }
   }
 
-  /** The JSON of a state that is replicated. @param {number} battle @param {boolean} [hasEnded] No result depends on the last one. @returns {Steps} */
-  function* stateJson(battle, hasEnded = false) {
-    const what = loaded.about.saves ? 'the result of save()' : 'the state';
-    const saved = loaded.about.saves ? yield* observe('save', stateOf(battle)) : stateOf(battle);
-    if (saved === undefined || saved === null) throw new TypeError("save() returned nothing, but `replicate: 'state'` needs the state after every step");
-    const text = json(saved, what, 'returned');
-    if (hasEnded || call.request.lenient || contract.isPlainData(saved)) return text;
-    noteLoss(saved, what, loaded.about.saves);
-    // The boardgame.io adapter stores a game as boardgame.io's own server does.
-    const dates = call.unsound !== null || rules.view?.$returnsJson ? [] : contract.survey(saved).dates;
-    if (dates.length > 0) call.unsound = contract.findUnrevived(yield* observe('save', yield* observe('load', parse(text), () => {})), dates);
-    return text;
+  /** Whether a battle's state is checked for what JSON changes without a trace. The boardgame.io adapter checks a game itself. */
+  const guardsState = () => !call.request.legacy && !rules.view?.$returnsJson;
+
+  /** Like `contract.survey`, but far quicker for plain data in the interpreter. @param {unknown} value */
+  function surveyOf(value) {
+    const links = native?.links(value);
+    return links === undefined ? contract.survey(value) : { isPlain: true, links: parse(links), bare: [], dates: [], hidden: [] };
   }
 
-  /** Continues a battle from a replicated state. @param {number} battle @param {unknown} saved @returns {Steps} */
-  function* restore(battle, saved) {
+  /**
+   * What is stored of a state that is replicated.
+   * @param {number} battle
+   * @param {boolean} [hasEnded] No result depends on the last one.
+   * @returns {Steps} Its `text`, and a `shape` if JSON does not show all of it.
+   */
+  function* storedState(battle, hasEnded = false) {
+    const { saves } = loaded.about;
+    const what = saves ? 'the result of save()' : 'the state';
+    const saved = saves ? yield* observe('save', stateOf(battle)) : stateOf(battle);
+    if (saved === undefined || saved === null) throw new TypeError("save() returned nothing, but `replicate: 'state'` needs the state after every step");
+    const text = json(saved, what, 'returned');
+    if (hasEnded || call.request.lenient) return { text };
+    const found = guardsState() ? surveyOf(saved) : null;
+    const isPlain = found?.isPlain ?? contract.isPlainData(saved);
+    if (!isPlain) noteLoss(saved, what, saves);
+    // The boardgame.io adapter stores a game as boardgame.io's own server does.
+    if (call.unsound !== null || rules.view?.$returnsJson || (isPlain && found === null)) return { text };
+    const { dates } = found ?? contract.survey(saved);
+    const hidden = found?.hidden ?? [];
+    if (!saves && hidden.length > 0) call.unsound = contract.hiddenText(what, hidden[0]);
+    else if (dates.length + hidden.length > 0) {
+      const again = yield* observe('save', yield* observe('load', parse(text), () => {}));
+      call.unsound = contract.findUnrevived(again, dates, hidden);
+    }
+    return { text, shape: found && contract.shapeOf(found, stateOf(battle)) };
+  }
+
+  /** Continues a battle from a replicated state. @param {number} battle @param {unknown} saved @param {any} [shape] @returns {Steps} */
+  function* restore(battle, saved, shape) {
     const { timedOut } = call.request.op === 'restore' ? {} : battles.get(battle);
+    if (shape) contract.removePrototypes(saved, shape.bare);
     // The state may keep `tell` for later steps, but what `load` itself sends is dropped.
     const value = loaded.about.saves ? yield* query('load', saved, tell) : saved;
     contract.checkState(value, 'load');
-    battles.set(battle, { value, timedOut });
+    battles.set(battle, { value, timedOut, findChange: shape && contract.link(value, shape.links) });
   }
 
   /** Computes a step that the server stores with its result. @param {any} request @returns {Steps} The answer. */
@@ -634,28 +668,32 @@
     call.mutedIn = null;
     yield* act(request);
     const { hasEnded, text } = yield* outcome(stateOf(request.battle));
-    const reply = wellFormed(`{"messages":[${call.messages.map(messageJson).join()}],${text},"log":[]}`);
+    const members = wellFormed(`"messages":[${call.messages.map(messageJson).join()}],${text},"log":[]`);
     // A state that is copied is attached to the answer.
     const copy = loaded.about.saves ? undefined : native?.copy(stateOf(request.battle), request.battle, 'state');
-    const state = copy ? 'null' : yield* stateJson(request.battle, hasEnded);
+    const stored = copy ? { text: 'null', shape: null } : yield* storedState(request.battle, hasEnded);
+    if (copy && !hasEnded && guardsState() && native.hasLinks()) stored.shape = contract.shapeOf(surveyOf(stateOf(request.battle)), stateOf(request.battle));
     if (call.unsound !== null) return wellFormed(`{"lost":${stringify(call.unsound)},${outputJson()}}`);
+    // `BattleHandle::set_state` looks for the shape at the start of the reply.
+    const reply = `{${stored.shape ? `"shape":${stringify(stored.shape)},` : ''}${members}}`;
     const output = wellFormed(outputJson());
-    const restored = request.viewers?.length > 0 ? yield* restoreAndLook(request, copy ?? parse(state)) : null;
-    return `{"result":{"reply":${reply},"state":${state}},"restored":${restored},${output}}`;
+    const restored = request.viewers?.length > 0 ? yield* restoreAndLook(request, copy ?? parse(stored.text), stored.shape) : null;
+    return `{"result":{"reply":${reply},"state":${stored.text}},"restored":${restored},${output}}`;
   }
 
   /**
    * Does after a tentative step what the requests `restore` and `look` would do, but omits a view that fails.
    * @param {any} request
    * @param {unknown} saved The state as its JSON has it.
+   * @param {unknown} shape
    * @returns {Steps} The answer to `look`.
    */
-  function* restoreAndLook({ battle, seats, seed, now, viewers, muted }, saved) {
-    call.request = { op: 'restore', battle, seats, views: viewers, lazy: true, muted };
+  function* restoreAndLook({ battle, seats, seed, now, viewers, muted, secret }, saved, shape) {
+    call.request = { op: 'restore', battle, seats, views: viewers, lazy: true, muted, secret };
     // Promise jobs that `save` and `load` leave behind finish first, as they do between two calls.
     if (loaded.about.saves) yield;
     environment.reset(seed, now);
-    yield* restore(battle, saved);
+    yield* restore(battle, saved, shape);
     if (loaded.about.saves) yield;
     environment.reset(seed, now);
     return wellFormed(`{${yield* views(stateOf(battle))},${outputJson()}}`);
@@ -676,26 +714,21 @@
       if (isValue) yield* observe('validate', stateOf(battle), seat, unwrapped(own.choice));
       call.mutedIn = null;
       yield* act(own);
-      return yield* stateJson(battle);
+      return yield* storedState(battle);
     }
-    const checkCopies = battles.get(battle)?.checkCopies;
     let trial = null;
     if (request.check && (op === 'choose' || op === 'timeout') && seed.at(-1) < '4') {
-      const before = yield* stateJson(battle);
+      const before = yield* storedState(battle);
       trial = yield* step();
-      yield* restore(battle, parse(before));
+      yield* restore(battle, parse(before.text), before.shape);
       Object.assign(call, { messages: [], observations: [] });
       contract.takeWarnings();
       environment.reset(seed, now);
     }
     const after = yield* step();
     if (call.unsound !== null) contract.warn(call.unsound);
-    call.usesGlobals = trial !== null && trial !== after;
-    checkCopies?.();
-    // `load` may join the copies again.
-    const { shared } = contract.survey(loaded.about.saves ? {} : stateOf(battle));
-    yield* restore(battle, parse(after));
-    battles.get(battle).checkCopies = contract.watchCopies(stateOf(battle), shared);
+    call.usesGlobals = trial !== null && trial.text !== after.text;
+    yield* restore(battle, parse(after.text), after.shape);
   }
 
   /** The members that end every answer. */
@@ -712,6 +745,8 @@
     if (op !== 'look') yield* (sharesValue() ? imitate : act)(request);
     if (op === 'look' && !battles.has(request.battle)) return [];
     const state = stateOf(request.battle);
+    // A checkpoint has only flat strings, and QuickJS finds them unequal to concatenated ones by `==`.
+    if (op !== 'look' && loaded.about.saves && !loaded.about.replicates_state && !request.legacy) native?.flatten(state);
     const members = [`"messages":[${call.messages.map(messageJson).join()}]`];
     let needsViews = !lazy || op === 'look' || op === 'load' || call.messages.length > 0 || loaded.about.wire === 'plain';
     if (!lazy || op !== 'look') {
@@ -739,23 +774,24 @@
       const loss = contract.findLoss(saved ?? null, 'the result of save()', tell);
       if (loss !== null) throw new TypeError(loss);
       // The tools compare the battle with one that was never saved instead.
-      if (request.lazy && saved && saved === stateOf(request.battle)) contract.checkUnshared(saved);
+      if (request.lazy && saved) contract.checkCheckpoint(saved, surveyOf(saved), stateOf(request.battle));
       // Not passed through `wellFormed`: `load` must get back exactly this.
       return `{"saved":${text}}`;
     }
     // Not passed through `wellFormed` either: the answer has a state.
-    if (request.op === 'serve') return `{"served":${rules.serve(request.call, spectators.findSecret)},${wellFormed(outputJson())}}`;
+    if (request.op === 'serve') return `{"served":${rules.serve(request.call, findSecret)},${wellFormed(outputJson())}}`;
+    if (request.op === 'secret') return wellFormed(stringify({ secret: latentSecretOf(request) }));
     if (request.tentative) return yield* tentatively(request);
     let members = [];
     if (request.op === 'restore') {
-      yield* restore(request.battle, request.saved);
+      yield* restore(request.battle, request.saved, request.shape);
     } else if (request.op === 'team') {
       const result = rules.checkTeam === undefined || rules.checkTeam === null ? null : yield* query('checkTeam', request.team, ruleSetOf(request));
       members = [`"refused":${stringify(contract.readRefusal(result, 'checkTeam'))}`];
     } else if (request.op === 'options') {
       const { $form } = forms.read(stringify({ $form: { type: 'object', properties: request.form } }), 'the rule set has invalid options');
       members = [`"refused":${stringify(forms.check([$form], request.values))}`];
-    } else if (request.op === 'validate' || request.op === 'probe' || request.op === 'sample') {
+    } else if (request.op === 'validate' || request.op === 'sample') {
       members = [yield* queryForms(request), `"changed":${call.hasChangedState}`];
     } else {
       members = yield* play(request);
@@ -796,6 +832,8 @@
     /** Begins a call. @param {string} text The request. */
     enter(text) {
       const request = parse(text);
+      // The server runs the battles of earlier releases in other interpreters.
+      if (!request.legacy) lockDown();
       call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: perSeat(request), hasChangedState: false, usesGlobals: false, unsound: null, spectatorSecret: null, answer: null };
       environment.reset(request.seed, request.now);
       environment.mute(request.muted === true);

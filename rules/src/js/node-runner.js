@@ -199,7 +199,7 @@ async function main() {
   if (source === null) return;
   if (init.has_locales) restoreLocales();
   const environment = run('environment');
-  const host = run('host')(environment, run('contract')(environment), run('forms'), run('spectators'));
+  const host = run('host')(environment, run('contract')(environment), run('forms'), run('spectators'), run('lockdown'));
   const base = process.memoryUsage.rss();
   try {
     const exported = await exportsOf(init, source);

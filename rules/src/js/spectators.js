@@ -1,17 +1,20 @@
 // biome-ignore-all lint/suspicious/noShadowRestrictedNames: rules may replace the globals, which must not affect this file.
 // biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
-// Compares the spectators' view with the seats' views. It calls no function of the rules.
+// Compares the spectators' view with the seats' views.
 //
 // A value that some seat does not get is a secret, unless it is recognised as a placeholder for what that seat knows better.
 (() => {
   'use strict';
   const { Array, Map, Number, Object, Set, String } = globalThis;
-  const { stringify } = JSON;
+  const { parse, stringify } = JSON;
   const { isArray } = Array;
   const { keys } = Object;
 
   /** Objects of a state that are searched for a text. An engine's state can lead to all of its data tables. */
   const SEARCHED_OBJECTS_MAX = 5000;
+  /** Changed copies of a state that are tried, and their characters together. */
+  const CHANGES_MAX = 200;
+  const CHANGED_CHARS_MAX = 200_000;
 
   /**
    * @typedef {object} Place A place in the spectators' view.
@@ -146,5 +149,50 @@
     return found && pathOf(found).reduce((path, key) => path + (isIndex(key) ? `[${key}]` : `.${key}`), 'view');
   }
 
-  return { findSecret };
+  /** The path of each scalar and each empty list. @param {any} value @param {string[]} path @returns {Generator<string[]>} */
+  function* leavesOf(value, path) {
+    if (!isObject(value) || (isArray(value) && value.length === 0)) yield path;
+    else for (const key of keys(value)) yield* leavesOf(value[key], [...path, key]);
+  }
+
+  /** @param {unknown} leaf */
+  const otherThan = (leaf) => (typeof leaf === 'boolean' ? !leaf : typeof leaf === 'number' ? leaf + 1 : isArray(leaf) ? ['other'] : `${leaf ?? ''}other`);
+
+  /**
+   * Like `findSecret`, for a secret that still equals its mask. It changes one value of the state at a time, and looks for a
+   * change that spectators see and some seat does not.
+   * @param {unknown} state
+   * @param {(state: any) => string[]} viewsOf Returns the JSON of the spectators' view, and then of each seat's.
+   * @returns {string | null}
+   */
+  function findLatentSecret(state, viewsOf) {
+    /** @template T @param {() => T} work A view may fail for a state that no battle has. */
+    const attempt = (work) => {
+      try {
+        return work();
+      } catch {
+        return null;
+      }
+    };
+    const text = attempt(() => stringify(state));
+    const before = attempt(() => viewsOf(parse(text)));
+    if (before === null) return null;
+    let tried = 0;
+    for (const path of leavesOf(parse(text), [])) {
+      tried += 1;
+      if (tried > CHANGES_MAX || tried * text.length > CHANGED_CHARS_MAX) break;
+      const secret = attempt(() => {
+        const changed = parse(text);
+        const parent = path.slice(0, -1).reduce(memberOf, changed);
+        parent[path.at(-1)] = otherThan(parent[path.at(-1)]);
+        const after = viewsOf(changed);
+        if (after[0] === before[0] || after.every((it, at) => it !== before[at])) return null;
+        return findSecret(parse(after[0]), after.slice(1).map((it) => parse(it)), changed);
+      });
+      if (secret !== null) return secret;
+    }
+    return null;
+  }
+
+  return { findSecret, findLatentSecret };
 })();

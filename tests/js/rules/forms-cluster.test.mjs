@@ -18,7 +18,7 @@ const RULES = `export default {
   validate({ words }, seat, word) {
     if (['push', 'throw', 'hang'].includes(word)) words.push('by mistake')
     if (word === 'push') return 'No.'
-    if (word === 'throw') throw new Error('a secret')
+    if (word === 'throw') throw new TypeError('a secret')
     while (word === 'hang');
     return words.includes(word) ? 'Taken.' : null
   },

@@ -184,6 +184,21 @@ for (const [name, more] of Object.entries({ 'without leave': '', 'with leave': L
   })
 }
 
+for (const replicate of ['choices', 'state']) {
+  test(`the others play on after a leave that throws, with replicate: '${replicate}'`, async t => {
+    const rules = RULES.replace('  save:', `  replicate: '${replicate}', leave(state) { state.moves += 1; state.gnoe.push(1) },\n  save:`)
+    const { node, stop } = await startServer({ ...hooks.env, PACKS_DIR: pack(rules) })
+    t.after(stop)
+    const players = await connect(3, [node])
+    await seat(players, 'any', node)
+    await move(players[0])
+    await move(players[1])
+    await players[2].surrender()
+    await move(players[0], 'end')
+    assert.equal(await resultOf(players[1]), '1 won, 2 lost, 3 lost')
+  })
+}
+
 test('the last player standing can leave, and is not beaten by one who was eliminated', async t => {
   const rules = `export default {
     start: () => ({ turn: 0 }),

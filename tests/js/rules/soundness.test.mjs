@@ -16,7 +16,7 @@ async function started(members) {
 
 const IDENTITY = 'save: it => it, load: it => it'
 
-test('the tools report an object in two places of a replicated state once a step changes only one of its copies', async () => {
+test('the tools report an object in two places of a replicated state once a step changes it', async () => {
   for (const [move, warning] of /** @type {const} */ ([
     ['state.current.score += 1', /one object at \.current and at \.players\.0/],
     ['state.players.unshift({ score: 1 })', /^$/],
@@ -55,18 +55,13 @@ test('an end that names nobody does not overrule a forfeit, and one that is decl
   assert.equal((await endAfterLeave('{ undecided: true }')).undecided, true)
 })
 
-test('validate counts as broken by what it does with earlier choices', async () => {
-  const [illegal, typo] = ["throw new Error('Illegal move')", "return word.length < 3 ? 'Too short.' : state.wrods.includes(word)"]
-  for (const [body, own, others, isBroken] of [
-    [illegal, ['e4'], [], false],
-    [illegal, [], [], true],
-    ['word.match(/^e2-e4$/).length', [], ['e2-e4'], false],
-    [typo, [], ['heron'], true],
-    [typo, ['heron'], ['wren'], true],
-    ["return 'Not in the dictionary.'", [], [], false],
-  ]) {
-    const call = await started(`validate(state, seat, word) { ${body} }`)
-    const probed = call('probe', { forms: [{ $form: { type: 'string' } }], earlier: { own, others } })
-    await (isBroken ? assert.rejects(probed, /fails for every value/) : assert.doesNotReject(probed))
+test('validate crashes only by what a typo or a limit causes, and the tools mark that', async () => {
+  const check = async (/** @type {string} */ body, lazy = true) =>
+    (await started(`validate(state, seat, word) { ${body} }`))('validate', { forms: [{ $form: { type: 'string' } }], lazy })
+  for (const body of ["throw new Error('a secret')", "throw 'a secret'", 'JSON.parse(word)']) {
+    assert.equal((await check(body)).refused, 'This choice is not allowed.')
+  }
+  for (const body of ['state.wrods.includes(word)', 'wrod', 'return this.validate(state)', 'return new Promise(() => {})']) {
+    await assert.rejects(check(body, false), /validate\(\) crashed: /)
   }
 })

@@ -99,3 +99,12 @@ test("the chat of a stored boardgame.io pack, which only players get, does not h
   }`
   assert.deepEqual((await watched(`view: Object.assign(${view}, { $returnsJson: true })`)).views.spectator.G, { turn: 1 })
 })
+
+test('after one view with a secret, no battle of those rules shows spectators any', async () => {
+  const runtime = new Runtime(`var rules = { start: () => ({ coin: false }), choices: () => [true], choose(state) { state.coin = true }, end: () => null,
+    view: ({ coin }, viewer) => ({ coin: viewer !== 1 && coin }) }`)
+  const seen = async (/** @type {string} */ op) =>
+    (await runtime.call({ op, battle: 1, players: [], seat: 0, seed: '1'.repeat(64), now: 0, views: ['spectator'], lazy: true })).views.spectator
+  await seen('start')
+  assert.deepEqual([await seen('look'), await seen('choose'), await seen('start')], [{ coin: false }, HIDDEN, HIDDEN])
+})

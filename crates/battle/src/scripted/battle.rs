@@ -17,6 +17,7 @@ use serverv2_machine::{
     BattleSetup, BattleVersion, EndReason, GameId, Input, LeaveReason, LogTime, NanoId, Outcome,
     PerSeat, PlayerId, RoomId, Seat, Seats, Sides, WallTime,
 };
+use serverv2_rules::author::find_secret;
 use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
 use sha2::{Digest as _, Sha256};
@@ -39,6 +40,7 @@ mod ties;
 mod timeouts;
 mod views;
 
+use self::blocked::ValidateCrashes;
 use self::ends::Ending;
 use self::forms::RateBudget;
 use self::leavers::Departures;
@@ -103,6 +105,7 @@ pub(super) struct ScriptedBattle {
     /// The reason why the last submitted choice was refused, if it was a value for a form.
     refusal: Option<String>,
     refusal_budgets: Mutex<PerSeat<RateBudget>>,
+    validate_crashes: ValidateCrashes,
     outcome: Option<Outcome>,
     /// The actual end reason, from the rules or from the server.
     end_reason: Option<String>,
@@ -132,6 +135,12 @@ pub(super) struct ScriptedBattle {
     ownership: Ownership,
 }
 
+/// Returns a handle that runs the rules as a battle of this version needs.
+fn handle_for(pool: &Arc<Pool>, version: BattleVersion) -> BattleHandle {
+    let handle = pool.battle_handle().muted(crate::rules_log::is_muted());
+    handle.lenient(!version.is_strict()).legacy(!version.guards_state()).guarded_by(find_secret)
+}
+
 impl ScriptedBattle {
     pub(super) fn new(pool: &Arc<Pool>, setup: &BattleSetup) -> Result<Self, SetupError> {
         let invalid_team = |error: serde_json::Error| SetupError(format!("invalid team: {error}"));
@@ -145,13 +154,10 @@ impl ScriptedBattle {
         let version = BattleVersion::of(setup);
         let generator =
             if version.has_secure_generator() { Generator::ChaCha } else { Generator::Xoshiro };
-        let handle = pool.battle_handle().with_seats(setup.players.count());
         Ok(Self {
             pool: pool.clone(),
             version,
-            battle_handle: Mutex::new(
-                handle.lenient(!version.is_strict()).muted(crate::rules_log::is_muted()),
-            ),
+            battle_handle: Mutex::new(handle_for(pool, version).with_seats(setup.players.count())),
             seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),
             room: None,
@@ -173,6 +179,7 @@ impl ScriptedBattle {
             optional_budgets: Mutex::default(),
             refusal: None,
             refusal_budgets: Mutex::default(),
+            validate_crashes: ValidateCrashes::default(),
             outcome: None,
             end_reason: None,
             ending: Ending::default(),

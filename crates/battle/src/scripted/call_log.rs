@@ -11,7 +11,7 @@ use serverv2_rules::record::{Record, Step, StepAction, StepTime};
 use serverv2_rules::rng::BattleSeed;
 use serverv2_rules::{Pool, RulesCommand};
 
-/// Number of a player's latest choices, and of the others', with which `validate` is tried.
+/// Number of a player's latest choices, and of the others', that are tried before a failure is blamed on the state.
 const EARLIER_CHOICES_MAX: usize = 16;
 
 /// The calls that have advanced a scripted battle.

@@ -1,13 +1,14 @@
 //! Compares a value with what was last written of it, and makes the patch from the old JSON to the new.
 //!
-//! Each step starts from the JSON of the state, so that it sees no alias, constant or hidden property of an earlier one. A
+//! Each step starts from the JSON of the state, so that a rebuilt battle goes on like a live one. A
 //! walk that copies gives the same, but reuses each object of the last copy that is unchanged and still at its place.
 
 use std::cmp::Ordering;
 use std::rc::Rc;
 
 use rquickjs::{Ctx, Value};
-use serverv2_objects::{Keys, Layout, Reader, build};
+use rustc_hash::FxHashSet;
+use serverv2_objects::{Keys, Layout, Reader, address_of, build, flattened};
 
 use crate::lazy_json::DEPTH_MAX;
 use crate::patch::PatchBuilder;
@@ -59,11 +60,43 @@ fn require(is_plain: bool) -> Result<(), Stop> {
     if is_plain { Ok(()) } else { Err(Stop::NotPlain) }
 }
 
+/// The result of a walk.
+pub(super) struct Walked {
+    pub(super) patch: String,
+    /// The number of values.
+    pub(super) values: usize,
+    /// Whether a walk that copies has met an object twice.
+    pub(super) has_links: bool,
+}
+
+/// The addresses of the objects that a walk has copied. Those of the last copy all differ, so one that is met twice has moved.
+#[derive(Default)]
+struct Copied {
+    in_place: Vec<usize>,
+    moved: FxHashSet<usize>,
+    has_moved_twice: bool,
+}
+
+impl Copied {
+    #[inline]
+    fn add(&mut self, object: &Value<'_>, is_in_place: bool) {
+        match is_in_place {
+            true => self.in_place.push(address_of(object)),
+            false => self.has_moved_twice |= !self.moved.insert(address_of(object)),
+        }
+    }
+
+    fn has_links(&self) -> bool {
+        self.has_moved_twice || self.in_place.iter().any(|it| self.moved.contains(it))
+    }
+}
+
 /// One pass over a document. It runs no code of the rules.
 pub(super) struct Walk<'a, 'js> {
     reader: &'a Reader<'js>,
     patch: PatchBuilder<'a>,
     copies: bool,
+    copied: Copied,
     /// The number of values so far, and its limit.
     values: usize,
     values_max: usize,
@@ -81,19 +114,19 @@ impl<'a, 'js> Walk<'a, 'js> {
         values_max: usize,
     ) -> Self {
         let patch = PatchBuilder::new(base);
-        Self { reader, patch, copies, values: 0, values_max, spare: Vec::new(), text: Vec::new() }
+        let (copied, spare, text) = Default::default();
+        Self { reader, patch, copies, copied, values: 0, values_max, spare, text }
     }
 
-    /// Returns the patch and the number of values, or `None` if they are too many or not plain data. `known` is then useless.
-    pub(super) fn run(
-        mut self,
-        known: &mut Known<'js>,
-        value: &Value<'js>,
-    ) -> Option<(String, usize)> {
+    /// Returns `None` if the values are too many or not plain data. `known` is then useless.
+    pub(super) fn run(mut self, known: &mut Known<'js>, value: &Value<'js>) -> Option<Walked> {
         let ctx = value.ctx().clone();
         let inherits = self.reader.inherits_to_json().map_err(Stop::from);
         match inherits.and_then(|it| require(!it)).and_then(|()| self.visit(known, 0, value, 0)) {
-            Ok(_) => return Some((self.patch.finish(), self.values)),
+            Ok(_) => {
+                let (values, has_links) = (self.values, self.copied.has_links());
+                return Some(Walked { patch: self.patch.finish(), values, has_links });
+            }
             // `JSON.stringify` runs out of memory too, if that was the reason.
             Err(Stop::Failed(rquickjs::Error::Exception)) => drop(ctx.catch()),
             Err(_) => {}
@@ -116,6 +149,9 @@ impl<'a, 'js> Walk<'a, 'js> {
                 true => Ok(true),
                 false => self.write_scalar(known, at, value.clone()),
             };
+        }
+        if self.copies {
+            self.copied.add(value, is_identical);
         }
         // Most of a large document is small objects that have not changed.
         if let Some(Members { keys: Some(keys), all, is_flat: true }) = known.inner.as_deref()
@@ -214,11 +250,15 @@ impl<'a, 'js> Walk<'a, 'js> {
             self.push_string(&value)?;
         }
         known.len = self.replace(at, at + known.len as usize)?;
-        // The JSON of -0 is 0.
-        let is_zero = value.as_float().is_some_and(|it| it == 0.0);
-        known.value = if is_zero { Value::new_int(value.ctx().clone(), 0) } else { value };
-        known.inner = None;
-        Ok(!is_zero)
+        let parsed = match value.as_float() {
+            // The JSON of -0 is 0.
+            Some(0.0) => Some(Value::new_int(value.ctx().clone(), 0)),
+            _ if self.copies => flattened(&value)?,
+            _ => None,
+        };
+        let is_own_copy = parsed.is_none();
+        (known.value, known.inner) = (parsed.unwrap_or(value), None);
+        Ok(is_own_copy)
     }
 
     fn push_string(&mut self, value: &Value<'js>) -> Result<(), Stop> {

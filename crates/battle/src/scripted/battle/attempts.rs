@@ -135,7 +135,8 @@ impl ScriptedBattle {
         if self.results.is_some() {
             let in_call = if is_retry { &[] } else { viewers };
             let (encoded, result, restored) = self.compute(command, header, forms, in_call)?;
-            self.set_state(&result.state, header.moment).map_err(NoResult::Failed)?;
+            self.set_state((result.reply.get(), &result.state), header.moment)
+                .map_err(NoResult::Failed)?;
             let mut views = Views::new();
             if let Some(mut restored) = restored {
                 self.battle_handle.get_mut().mark_restored();

@@ -1,10 +1,9 @@
-//! Fails a battle in which `validate` fails for every value, so that no player loses because they could not move.
+//! Fails a battle in place of a timeout if `validate` has crashed for that player, who may have been unable to move.
 //!
-//! Only the owner knows of a player's refused values. It tries other values when the player's time is over after such a
-//! failure, or after several if no clock would end the wait. An owner that has taken over during the prompt assumes one.
+//! A refused value is not in the Raft log. So the first crash in each prompt is committed as an empty step, from which a later
+//! owner knows of it.
 
-use std::time::Instant;
-
+use serde::{Deserialize, Serialize};
 use serverv2_machine::{Input, PerSeat, Seat};
 use serverv2_rules::{RulesCommand, RulesError};
 
@@ -13,81 +12,77 @@ use super::forms::CANNOT_CHECK;
 use crate::engine::CallContext;
 use crate::engine::owned::{NoStep, PreparedStep};
 
-/// Number of a player's values for which `validate` fails before the owner of a battle without clocks tries others.
-const FAILURES_TOLERATED: u32 = 3;
+/// Number of crashes in one prompt that fail a battle without clocks.
+const CRASHES_MAX: u32 = 3;
 
-/// What this node knows of the failures of `validate` since each player was prompted.
-#[derive(Default)]
-pub(super) struct ValidateFailures {
+/// The crashes of `validate` since each player was prompted.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct ValidateCrashes {
+    /// Whether the Raft log has one.
+    pub(super) is_stored: PerSeat<bool>,
+    /// The number that this node has seen.
+    #[serde(skip)]
     counts: PerSeat<u32>,
-    /// Whether this node has owned the battle since that prompt.
-    is_complete: PerSeat<bool>,
 }
 
-impl ValidateFailures {
-    pub(super) fn begin_prompt(&mut self, seat: Seat, is_own_step: bool) {
-        (self.counts[seat], self.is_complete[seat]) = (0, is_own_step);
+impl ValidateCrashes {
+    pub(super) fn begin_prompt(&mut self, seat: Seat) {
+        (self.counts[seat], self.is_stored[seat]) = (0, false);
     }
 
-    fn may_have_any(&self, seat: Seat) -> bool {
-        self.counts[seat] > 0 || !self.is_complete[seat]
+    pub(super) fn has_none_stored(&self) -> bool {
+        self.is_stored.iter().all(|it| !it)
+    }
+
+    fn has_any(&self, seat: Seat) -> bool {
+        self.counts[seat] > 0 || self.is_stored[seat]
     }
 }
 
 impl ScriptedBattle {
-    /// Notes a refusal. Returns the battle's failure if the player has no other value either, and would wait for ever.
+    /// Notes a refusal. Returns the step that stores a crash, or the battle's failure if the player would wait for ever.
     pub(super) fn prepare_after_refusal(
         &mut self,
         (seat, choice, reason): (Seat, &str, &str),
         call: CallContext,
     ) -> Result<PreparedStep, NoStep> {
-        if reason != CANNOT_CHECK || self.is_optional(choice) {
+        if reason != CANNOT_CHECK || self.is_optional(choice) || !self.version.is_strict() {
             return Err(NoStep::NotDue);
         }
-        let count = &mut self.ownership.validate_failures.counts[seat];
-        *count += 1;
-        let is_due =
-            count.is_multiple_of(FAILURES_TOLERATED) && self.clocks.deadline(seat).is_none();
-        is_due.then(|| self.fail_if_blocked(seat, call)).flatten().unwrap_or(Err(NoStep::NotDue))
+        let crashes = &mut self.validate_crashes;
+        crashes.counts[seat] += 1;
+        if crashes.counts[seat] >= CRASHES_MAX && self.clocks.deadline(seat).is_none() {
+            return self.fail_for_crash(seat, call);
+        }
+        if crashes.is_stored[seat] || !self.version.has_empty_steps() {
+            return Err(NoStep::NotDue);
+        }
+        let mut header = self.next_header(&RulesCommand::Timeout { seat: seat.index() }, call);
+        header.is_crash = true;
+        self.conclude_empty(header, call)
     }
 
-    /// Returns the battle's failure if a player's time is over, and they could not have moved.
+    /// Returns the battle's failure if a player's time is over after a crash.
     pub(super) fn prepare_before_timeout(
         &mut self,
         call: CallContext,
     ) -> Option<Result<PreparedStep, NoStep>> {
         let clocks = self.clocks.at_deadline(call.now);
         let is_late = |seat: Seat| clocks.is_turn_over(seat) || clocks.loser() == Some(seat);
-        let suspects: Vec<Seat> = self
-            .pending()
-            .filter(|it| is_late(*it) && self.ownership.validate_failures.may_have_any(*it))
-            .collect();
-        suspects.into_iter().find_map(|seat| self.fail_if_blocked(seat, call))
+        let is_blocked = |seat: &Seat| {
+            is_late(*seat) && self.validate_crashes.has_any(*seat) && !self.clocks.has_left(*seat)
+        };
+        let seat = self.pending().find(is_blocked)?;
+        Some(self.fail_for_crash(seat, call))
     }
 
-    fn fail_if_blocked(
-        &mut self,
-        seat: Seat,
-        call: CallContext,
-    ) -> Option<Result<PreparedStep, NoStep>> {
-        let is_possible = self.version.is_strict() && self.can_call_rules();
-        let forms = self.open_forms(seat, false).filter(|_| is_possible)?;
-        let earlier = self.call_log.earlier_choices(seat.index());
-        let (probed, cpu) = self.query_forms(self.limit(0), |rules, context| {
-            rules.probe_validate(&forms, Some(&earlier), context)
-        });
-        self.refusal_budgets.get_mut()[seat].charge(cpu, Instant::now());
-        let error = match probed.err()? {
-            RulesError::TimedOut(call) => RulesError::Thrown {
-                message: format!("validate() accepts or refuses no value within {} ms", call.ms),
-                stack: call.stack,
-                log: Vec::new(),
-            },
-            error => error,
-        };
-        self.note_trouble(&error);
+    fn fail_for_crash(&mut self, seat: Seat, call: CallContext) -> Result<PreparedStep, NoStep> {
+        let error = RulesError::thrown(format!(
+            "validate() has crashed for a value of player {}, who has found no move since. The log of the battle's owner has the place",
+            seat.index()
+        ));
         // It is stored like a timeout that has failed.
         let header = self.next_header(&RulesCommand::Timeout { seat: seat.index() }, call);
-        Some(self.conclude_with_failure(error, Input::Tick, header, call))
+        self.conclude_with_failure(error, Input::Tick, header, call)
     }
 }

@@ -265,7 +265,7 @@ impl ScriptedBattle {
             if is_prompted && (!was_prompted[seat] || acted.is_some()) {
                 self.clocks.new_turn();
                 self.clocks.reset_seat(seat);
-                self.ownership.validate_failures.begin_prompt(seat, self.ownership.is_own_step);
+                self.validate_crashes.begin_prompt(seat);
             } else if !is_prompted {
                 self.clocks.chosen(seat, acted.is_some_and(|(_, by_timeout)| by_timeout));
             }

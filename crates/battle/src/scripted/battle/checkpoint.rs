@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::PerSeat;
 use serverv2_rules::record::StepTime;
-use serverv2_rules::result_codec;
 use serverv2_rules::rng::input_seed;
 
 use super::super::call_log::CallLog;
+use super::blocked::ValidateCrashes;
 use super::calls::{NEXT_CALL, call_context};
 use super::ends::Timeouts;
 use super::leavers::Departures;
@@ -53,6 +53,8 @@ struct SavedBattle {
     long_value_bytes: PerSeat<usize>,
     #[serde(default)]
     timeouts: Timeouts,
+    #[serde(default, skip_serializing_if = "ValidateCrashes::has_none_stored")]
+    validate_crashes: ValidateCrashes,
     next_sequence: u64,
     #[serde(rename = "unheard")]
     hidden_counts: PerSeat<u64>,
@@ -142,6 +144,7 @@ impl ScriptedBattle {
             optional_chosen: self.optional_chosen,
             long_value_bytes: self.long_value_bytes,
             timeouts: self.ending.timeouts,
+            validate_crashes: self.validate_crashes.clone(),
             next_sequence: self.next_sequence,
             hidden_counts: self.hidden_counts,
             private_count: Some(self.private_count),
@@ -149,15 +152,6 @@ impl ScriptedBattle {
             last: self.last,
             call_log: CallLog::default(),
         }
-    }
-
-    /// Continues the rules from the state after the last step.
-    fn load_state(&mut self, (draw, at): (u32, u64)) -> Result<(), String> {
-        let results = serde_json::to_value(&self.results).map_err(|error| error.to_string())?;
-        let state = results["document"].as_str().and_then(result_codec::state_of);
-        let state = state.ok_or("the checkpoint has no state")?;
-        self.saved_input = draw % NEXT_CALL;
-        self.set_state(state, StepTime { draw, at }).map_err(|error| error.to_string())
     }
 
     fn load_rules(
@@ -201,6 +195,7 @@ impl ScriptedBattle {
             optional_chosen,
             long_value_bytes,
             timeouts,
+            validate_crashes,
             next_sequence,
             hidden_counts,
             private_count,
@@ -213,10 +208,11 @@ impl ScriptedBattle {
             None => (self.ownership.lacks_rules, self.results) = (!has_state, results),
         }
         if has_state {
-            self.load_state(last)?;
+            self.saved_input = last.0 % NEXT_CALL;
+            self.load_state(StepTime { draw: last.0, at: last.1 })?;
         }
         (self.ownership.has_owner, self.ownership.is_suspended) = (has_owner, is_suspended);
-        self.status = Lifecycle::On;
+        (self.status, self.validate_crashes) = (Lifecycle::On, validate_crashes);
         // A checkpoint has only the rules that older builds need.
         (clocks.rules, self.ending.timeouts) = (self.clocks.rules, timeouts);
         (self.clocks, self.offers, self.chosen) = (clocks, offers, chosen);

@@ -29,6 +29,9 @@ pub(super) struct Departures {
     reason: String,
     /// Number of successive timeouts of those who have left.
     absent_steps: u32,
+    /// Whether a call of `leave` has failed, so that the rules do not know of a leaver.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_failed: bool,
     /// The calls of `leave` that have yet to be computed.
     #[serde(skip)]
     pub(super) due: VecDeque<(Seat, &'static str)>,
@@ -135,7 +138,13 @@ impl ScriptedBattle {
         }
     }
 
-    /// Ends the battle if the rules' `leave` has failed, so that the failure does not save the player.
+    /// Goes on after a call of `leave` has failed, as if the rules had none.
+    pub(super) fn skip_leave(&mut self, seat: Option<Seat>) {
+        self.departures.due.pop_front_if(|it| Some(it.0) == seat);
+        self.departures.has_failed = true;
+    }
+
+    /// Ends a battle from before empty steps if the rules' `leave` has failed.
     pub(super) fn end_if_failed(&mut self, sink: &mut dyn Sink) {
         if self.error.is_some() && !self.verification.has_diverged {
             tracing::warn!(
@@ -174,8 +183,13 @@ impl ScriptedBattle {
         )
     }
 
-    /// Ends a battle that cannot go on without those who have left, with the reason of the last one.
+    /// Ends a battle that cannot go on without those who have left, with the reason of the last one. It has no winner if a
+    /// broken `leave` may be to blame.
     pub(super) fn end_for_remaining(&mut self, sink: &mut dyn Sink) {
+        if self.departures.has_failed {
+            let outcome = Outcome::new(self.players.count(), None, EndReason::Undecided);
+            return self.adopt_result(outcome, EndReason::Undecided.name(), sink);
+        }
         let (outcome, reason) =
             (self.outcome_by_forfeit(EndReason::Rules), self.departures.reason.clone());
         self.adopt_result(outcome, &reason, sink);

@@ -14,7 +14,6 @@ use serverv2_rules::{
 };
 
 use super::super::describe_error;
-use super::blocked::ValidateFailures;
 use super::calls::occasion;
 use super::prepare::BegunChoice;
 use super::views::rules_viewer;
@@ -35,9 +34,6 @@ pub(super) struct Ownership {
     /// Whether the spectators' view has failed or may be slow. Their nodes then compute it, so that no player waits.
     pub(super) skips_spectators: bool,
     pub(super) timed_out: Option<Seat>,
-    /// Whether the current input is a step that this replica has prepared.
-    pub(super) is_own_step: bool,
-    pub(super) validate_failures: ValidateFailures,
     pub(super) trouble: OnceLock<NodeTrouble>,
     /// The output of the latest attempt at a step. That of a replay or of a trial is never logged.
     pub(super) output: RulesOutput,
@@ -254,7 +250,6 @@ impl OwnedBattle for ScriptedBattle {
         self.battle_handle.get_mut().forget();
         let Ownership { lacks_rules, prepared, trouble, .. } = &mut self.ownership;
         (*lacks_rules, *prepared, *trouble) = (true, None, OnceLock::new());
-        self.ownership.validate_failures = ValidateFailures::default();
     }
 
     fn restart_rules(&mut self) {
@@ -386,7 +381,6 @@ impl OwnedBattle for ScriptedBattle {
         self.ownership.has_owner |= input.has_owner();
         self.ownership.timed_out = None;
         let key = input.owned_step().map(TranscriptKey::of_step);
-        self.ownership.is_own_step = key.is_some() && self.prepared() == key;
         if let Some((_, given)) = self.ownership.prepared.take_if(|(own, _)| Some(*own) == key) {
             self.battle_handle.get_mut().keep_step();
             self.ownership.given = Some(given);

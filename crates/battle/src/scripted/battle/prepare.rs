@@ -65,6 +65,10 @@ impl ScriptedBattle {
         if choice.len() > self.value_bytes_max() && self.results.is_some() {
             return Err(too_long(self.value_bytes_max()));
         }
+        // The rules may make a key of any text in it.
+        if choice.contains(serverv2_rules::RESERVED_KEY) {
+            return Err("That text is reserved. Try another one.".into());
+        }
         let raw = serde_json::from_str(choice).map_err(|error| error.to_string())?;
         let forms = self.as_value(seat, &Selection::Own(choice.into())).map(|(forms, _)| forms);
         Ok((raw, forms))
@@ -244,6 +248,17 @@ impl ScriptedBattle {
     ) -> Result<PreparedStep, NoStep> {
         self.log().failure("validate", &error);
         self.conclude(Err(NoResult::Failed(error)), (input, &RulesCommand::View), header, call, &[])
+    }
+
+    /// Prepares a step that has only its header.
+    pub(super) fn conclude_empty(
+        &mut self,
+        header: StepHeader,
+        call: CallContext,
+    ) -> Result<PreparedStep, NoStep> {
+        let step = bare_step(self.bare_result(&header));
+        let run = Run { step, reply: None, views: Views::new() };
+        self.conclude(Ok(run), (Input::Tick, &RulesCommand::View), header, call, &[])
     }
 
     /// Keeps a step or its failure until it is committed.

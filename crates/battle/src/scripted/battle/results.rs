@@ -50,6 +50,9 @@ pub(super) struct StepHeader {
     seat: Option<Seat>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_leave: bool,
+    /// Whether the step only says that `validate` has crashed for the player.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_crash: bool,
     /// The time at which the player's node received their choice, if the step has no reading.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) received: Option<LogTime>,
@@ -134,6 +137,7 @@ impl ScriptedBattle {
             moment: StepTime { draw, at: self.rules_time(call.now).max(self.last.1) },
             seat,
             is_leave: matches!(command, RulesCommand::Leave { .. }),
+            is_crash: false,
             received: None,
             error: None,
         }
@@ -245,12 +249,21 @@ impl ScriptedBattle {
             self.error = Some(format!("the result of input {} cannot be decoded", call.input));
             return ChoiceResult::NotLegal;
         };
-        let StepHeader { moment, seat, is_leave, received, error } = header;
+        let StepHeader { moment, seat, is_leave, is_crash, received, error } = header;
         if let Some((results, seat)) = self.results.as_mut().zip(seat) {
             results.bytes[seat] += result.len();
         }
         if let Some(seat) = seat {
             self.long_value_bytes[seat] += input.step_bytes(&[]);
+        }
+        // These steps leave the rules' state as it was, and with it the document.
+        if let Some(seat) = seat.filter(|_| is_crash) {
+            self.validate_crashes.is_stored[seat] = true;
+            return ChoiceResult::Accepted;
+        }
+        if is_leave && error.is_some() && self.version.has_empty_steps() {
+            self.skip_leave(seat);
+            return ChoiceResult::Accepted;
         }
         let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
         let (command, actor) = match (input, seat) {
@@ -290,7 +303,7 @@ impl ScriptedBattle {
             Ok(reply) => self.apply_reply(reply, &command, actor, &viewers, sink),
             Err(error) => self.stop_with(error),
         }
-        if is_leave {
+        if is_leave && !self.version.has_empty_steps() {
             self.end_if_failed(sink);
         }
         if is_owned && let Some(error) = self.outgrown_limit() {
@@ -311,14 +324,27 @@ impl ScriptedBattle {
     ) -> Result<RulesReply, String> {
         let given = self.ownership.given.take().unwrap_or_default();
         if !given.is_own {
-            self.set_state(state, moment).map_err(|error| error.to_string())?;
+            self.set_state((reply, state), moment).map_err(|error| error.to_string())?;
         }
         let reply = serde_json::from_str(reply).map_err(|error| error.to_string())?;
         Ok(RulesReply { views: given.views, ..reply })
     }
 
-    pub(super) fn set_state(&mut self, state: &str, moment: StepTime) -> Result<(), RulesError> {
+    /// Continues the rules from the state after the last step.
+    pub(super) fn load_state(&mut self, moment: StepTime) -> Result<(), String> {
+        let document = self.results.as_ref().map(|it| it.document.clone()).unwrap_or_default();
+        let (_, reply, state) = parse(&document).ok_or("the checkpoint has no state")?;
+        self.set_state((reply, state), moment).map_err(|error| error.to_string())
+    }
+
+    /// Takes a step's reply and its state.
+    pub(super) fn set_state(
+        &mut self,
+        result: (&str, &str),
+        moment: StepTime,
+    ) -> Result<(), RulesError> {
         let seed = input_seed(&self.seed, moment.draw);
-        self.battle_handle.get_mut().set_state(state, &call_context(&seed, moment.at, &[]))
+        let context = call_context(&seed, moment.at, &[]);
+        self.battle_handle.get_mut().set_state(result, &context)
     }
 }

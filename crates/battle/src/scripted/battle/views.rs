@@ -9,7 +9,7 @@ use serverv2_rules::{
 };
 
 use super::calls::call_context;
-use super::{Lifecycle, ScriptedBattle};
+use super::{Lifecycle, ScriptedBattle, handle_for};
 use crate::engine::owned::NodeTrouble;
 use crate::engine::view::{ScriptedView, View};
 use crate::engine::{Viewer, Visible};
@@ -159,8 +159,7 @@ impl ScriptedBattle {
         let mut battle_handle = match cached {
             Some(battle_handle) => battle_handle,
             None => {
-                let mut battle_handle =
-                    self.pool.battle_handle().lenient(!self.version.is_strict());
+                let mut battle_handle = handle_for(&self.pool, self.version);
                 let start = RulesCommand::Start { players: &self.setup, rule_set: &self.rule_set };
                 battle_handle.execute(&start, &call_context(&seed, now, &[]))?;
                 battle_handle

@@ -8,6 +8,7 @@ use crate::engine::{CallContext, Selection};
 use crate::replica::Choice;
 
 mod checkpoints;
+mod crashes;
 mod delivery;
 mod limits;
 mod patches;
@@ -111,21 +112,6 @@ impl Pair {
         self.inputs.push(input);
     }
 
-    /// Submits a word for which `validate` fails, as the host does. Returns whether that has failed the battle.
-    fn is_failed_by(&mut self, word: &str) -> bool {
-        let (seat, text) = (self.owner.replica.progress().pending[0], json!(word).to_string());
-        let choice = Choice { seat, selection: Selection::Own(text.clone().into()), prompt: None };
-        let reason = match self.owner.replica.resolve(choice) {
-            Err(InputResult::Refused(reason)) => reason.to_string(),
-            _ => match self.prepare(self.word(word)) {
-                Err(NoStep::Refused(reason)) => reason,
-                _ => panic!("{word} is accepted"),
-            },
-        };
-        let failure = self.prepare(Intent::Refused(seat, text.into(), reason.into()));
-        failure.map(|step| self.commit(step)).is_ok()
-    }
-
     fn words(&self) -> Value {
         self.follower.clients[1].copy.lock()["words"].clone()
     }
@@ -222,80 +208,6 @@ fn state_in_which_every_value_exceeds_the_limit_fails_the_battle() {
     pair.play(pair.word("first"));
     pair.play(pair.word("innocent"));
     assert!(pair.follower.replica.error().is_some());
-}
-
-/// Starts battles in both modes whose `validate` throws if this condition on `word` holds.
-fn with_failing_validate(condition: &str, level: u32) -> [Pair; 2] {
-    let validate =
-        format!("validate: (state, seat, word) => ({condition} ? state.wrods.no : null), end:");
-    ["choices", "state"]
-        .map(|mode| Pair::at_level(WORDS.replace("MODE", mode).replace("end:", &validate), level))
-}
-
-#[test]
-fn failures_of_validate_end_no_battle_while_a_clock_runs() {
-    for mut pair in with_failing_validate("true", DEFAULTS_LEVEL) {
-        assert_eq!(["a", "b", "c"].map(|word| pair.is_failed_by(word)), [false; 3]);
-        pair.owner.now += 30_000;
-        pair.play(Intent::Due);
-        let error = pair.follower.replica.error().unwrap();
-        assert!(error.contains("fails for every value") && error.contains("rules.js:"), "{error}");
-    }
-    let choosy = with_failing_validate("word.startsWith('!')", DEFAULTS_LEVEL);
-    for mut pair in choosy.into_iter().chain(with_failing_validate("true", LENIENT_LEVEL)) {
-        assert_eq!(["!a", "!b", "!c"].map(|word| pair.is_failed_by(word)), [false; 3]);
-        pair.owner.now += 30_000;
-        pair.play(Intent::Due);
-        assert_eq!(pair.words(), json!(["pass"]));
-    }
-}
-
-#[test]
-fn broken_validate_fails_a_battle_without_clocks_at_the_third_value() {
-    for Pair { source, .. } in with_failing_validate("true", DEFAULTS_LEVEL) {
-        let nodes = [(); 2].map(|()| {
-            let engine = ScriptedEngine::new(bundle(&source)).unwrap();
-            TestBattle::with_clocks(&engine, DEFAULTS_LEVEL, Clocks::live(0, 0, 20_000))
-        });
-        let mut pair = Pair::started(source, nodes);
-        assert_eq!(["a", "b", "c"].map(|word| pair.is_failed_by(word)), [false, false, true]);
-    }
-}
-
-#[test]
-fn player_whose_earlier_value_still_passes_cannot_avoid_a_timeout() {
-    for mut pair in with_failing_validate("word !== 'e2-e4'", DEFAULTS_LEVEL) {
-        pair.play(pair.word("e2-e4"));
-        assert!(!pair.is_failed_by("junk"));
-        pair.owner.now += 30_000;
-        pair.play(Intent::Due);
-        assert_eq!(pair.words(), json!(["e2-e4", "pass"]));
-    }
-}
-
-#[test]
-fn time_runs_out_only_for_a_player_whom_validate_has_not_stopped() {
-    // The turn time, and the total time.
-    for wait in [30_000, 200_000] {
-        for mut pair in with_failing_validate("true", DEFAULTS_LEVEL) {
-            assert!(!pair.is_failed_by("a"));
-            pair.owner.now += wait;
-            pair.play(Intent::Due);
-            assert!(pair.follower.replica.error().unwrap().contains("fails for every value"));
-        }
-    }
-    for mut pair in with_failing_validate("true", DEFAULTS_LEVEL) {
-        pair.owner.now += 30_000;
-        pair.play(Intent::Due);
-        assert_eq!(pair.words(), json!(["pass"]));
-        // The next owner knows nothing of the refusals so far.
-        pair.owner =
-            TestBattle { now: pair.owner.now, ..on_new_node(&pair.source, DEFAULTS_LEVEL) };
-        pair.owner.replica.replay(&pair.inputs).unwrap();
-        pair.owner.now += 30_000;
-        pair.play(Intent::Due);
-        assert!(pair.follower.replica.error().is_some());
-    }
 }
 
 #[test]

@@ -211,7 +211,7 @@ fn timeout_that_was_computed_too_early_is_ignored() {
 
 #[test]
 fn exception_in_a_computed_step_fails_the_battle_unless_it_is_in_validate() {
-    let engine = engine("replicate: 'state', validate() { throw new Error('a secret'); },");
+    let engine = engine("replicate: 'state', validate() { throw new TypeError('a secret'); },");
     let (mut game, _) = TestBattle::with_results(&engine);
     assert!(
         game.prepare_choice(Seat::A, &json!(1))
