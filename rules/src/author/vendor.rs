@@ -1,4 +1,4 @@
-//! Gives a new project the server's npm packages, as tarballs in `vendor/`.
+//! Gives a new project the server's npm packages, as tarballs in `vendor/`, and tells when a project's are too old.
 //!
 //! The packages are not published, so a project must never look for their names in a registry.
 
@@ -28,6 +28,22 @@ pub type Packer = fn() -> io::Result<Packages>;
 const NPMRC: &str = "# npx runs only installed packages, unless it gets --yes: serverv2 in the registry would be a stranger's.
 yes=false
 ";
+
+/// Texts that a build with any boardgame.io adapter has one of.
+const ADAPTER_MARKS: [&str; 2] = ["serverv2Inspect", "A list in JSON, such as [3, "];
+/// `STAMP` of web/boardgame-io/version.js.
+const ADAPTER_STAMP: &str = "serverv2-boardgame-io safeguards 1";
+const ADAPTER_STEP: &str = "it was built with an earlier boardgame.io adapter, with which players can cheat. In the pack's \
+    directory, run `serverv2 rules new ../new-adapter --template boardgame-io`, `rm -r vendor/serverv2-boardgame-io*`, \
+    `cp ../new-adapter/vendor/serverv2-boardgame-io-*.tgz vendor`, `npm install ./vendor/serverv2-boardgame-io-*.tgz` and \
+    `npm run build`";
+
+/// Fails with the step that replaces the boardgame.io adapter, if these rules were built with one that is no longer safe.
+pub(super) fn check_adapter(source: &str) -> Result<(), &'static str> {
+    let is_outdated =
+        ADAPTER_MARKS.iter().any(|it| source.contains(it)) && !source.contains(ADAPTER_STAMP);
+    if is_outdated { Err(ADAPTER_STEP) } else { Ok(()) }
+}
 
 impl Package {
     fn path(&self) -> String {
