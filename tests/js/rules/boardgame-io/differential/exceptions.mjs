@@ -31,6 +31,17 @@ export const EXCEPTIONS = {
       if (minor < 41 && theirs.log.length > ours.log.length) theirs.log = theirs.log.filter(it => !it.action.payload.credentials)
     },
   },
+  sealed: {
+    text: 'A move that has acted out of sight is [redacted](#the-log), also without `redact`.',
+    remove(ours, theirs) {
+      for (const [at, entry] of theirs.log.entries()) {
+        const own = ours.log[at]
+        if (own?.action.type !== 'MAKE_MOVE' || entry.redact !== undefined) continue
+        if (own.redact) delete own.redact
+        else own.action.payload.args ??= entry.action.payload.args
+      }
+    },
+  },
   lobby: {
     text: 'There is no lobby and no debug panel: `credentials` and `debug` are unset, `matchID` is the time of the start, and `reset` does nothing.',
     remove(ours, theirs) {
