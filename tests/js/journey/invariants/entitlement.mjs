@@ -96,11 +96,9 @@ function checkRoomEvent(tab, { roomCodes }, { type, data }) {
   if (data.battleRoomId) tab.world.ledger.battle(data.battleRoomId).roomCode = data.config.roomCode
 }
 
-/** Only the spectators of a private room may see more of a side than its opponent does. @param {Tab} tab */
+/** Nobody may see more of a side than its opponent does. @param {Tab} tab */
 function checkSecrets(tab, { players, currentTurn }) {
   const others = players.filter(({ id }) => id !== tab.player.id)
-  const isBetween = record => record.players.every(player => others.some(({ id }) => id === player.id))
-  if (others.length === 2 && tab.world.ledger.battles.some(record => record.isPrivate && isBetween(record))) return
   for (const { name, team } of others) {
     if (team.some(pet => pet.stats)) throw leak('secret', tab, `the stats of ${name}'s pets`)
     const known = team.filter(pet => !pet.isUnknown)
