@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-
 use crate::bundle::SeatCounts;
 use crate::call::RulesError;
 use crate::local_battle::LocalBattle;

@@ -19,7 +19,7 @@ use tracing::{debug, error, warn};
 
 use crate::app::App;
 
-const RETRY_DELAY: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Returns whether the cluster has played no battle itself. It may have adopted results from a database.
 pub(crate) fn is_unplayed(machine: &Machine, records: &dyn Records) -> bool {
@@ -57,6 +57,9 @@ pub(crate) async fn on_start(cluster: &Cluster, engines: &Engines, reports: &Arc
             if is_named {
                 match settle(&cluster, &engines, &reports, &[]).await {
                     Ok(()) => return,
+                    Err(error) if waits => {
+                        log_limited!(warn, error; %error, "cannot read the database's first game yet; will retry");
+                    }
                     Err(error) => debug!(%error, "the first game is not settled yet"),
                 }
             } else if !cluster.is_new() {

@@ -49,11 +49,18 @@ impl PostgresReports {
         self.database.query(query).await
     }
 
-    /// Returns the games that have ratings.
+    /// Returns the games that have ratings. A node also starts without access to their table, which then counts as empty.
     pub async fn rated_games(&self) -> Result<RatedGames, StoreError> {
         let query = |_| async {
             let mut tx = self.database.pool.begin().await?;
-            let rows = tx.rows("select distinct rule_set_id from player_elo_ratings", &[]).await?;
+            let readable =
+                "select where has_table_privilege(to_regclass('player_elo_ratings'), 'select')";
+            let rows = match tx.row(readable, &[]).await? {
+                Some(_) => {
+                    tx.rows("select distinct rule_set_id from player_elo_ratings", &[]).await?
+                }
+                None => Vec::new(),
+            };
             tx.end_read_only();
             let mut games = RatedGames::default();
             for row in rows {
