@@ -50,7 +50,11 @@
       return made;
     }
     const made = keep(Array.isArray(value) ? new Array(value.length) : value instanceof Error ? new Error(value.message) : {});
-    for (const key of Object.keys(value)) made[key] = copy(value[key], seen);
+    for (const key of Object.keys(value)) {
+      const member = copy(value[key], seen);
+      if (key === '__proto__') Object.defineProperty(made, key, { value: member, writable: true, enumerable: true, configurable: true });
+      else made[key] = member;
+    }
     return made;
   }
   define('structuredClone', (value) => copy(value, new Map()));

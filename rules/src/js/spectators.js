@@ -27,8 +27,8 @@
 
   /** @param {any} value @returns {value is Record<string, any>} */
   const isObject = (value) => typeof value === 'object' && value !== null;
-  /** @param {any} parent @param {string} key */
-  const memberOf = (parent, key) => (isObject(parent) ? parent[key] : undefined);
+  /** A key may be a player's text, such as `constructor`. @param {any} parent @param {string} key */
+  const memberOf = (parent, key) => (isObject(parent) && (!(key in Object.prototype) || Object.hasOwn(parent, key)) ? parent[key] : undefined);
   /** @param {Place} place @returns {string[]} */
   const pathOf = ({ parent, key }) => (parent === null ? [] : [...pathOf(parent), key]);
   /** @param {string} key */
@@ -51,7 +51,7 @@
   function replacementsOf({ parent, views }, seat) {
     if (views[seat] !== undefined) return [views[seat]];
     const own = parent?.views[seat];
-    return isObject(own) && !isArray(own) ? keys(own).filter((key) => own[key] !== null && (parent.shown[key] ?? null) === null).map((key) => own[key]) : [];
+    return isObject(own) && !isArray(own) ? keys(own).filter((key) => own[key] !== null && (memberOf(parent.shown, key) ?? null) === null).map((key) => own[key]) : [];
   }
 
   /** Whether a seat gets all that the state has at a place, or at the nearest one around it. @param {Place} place @param {number} seat @returns {boolean} */

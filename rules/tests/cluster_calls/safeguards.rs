@@ -87,6 +87,16 @@ fn object_without_a_prototype_takes_any_key_in_later_steps() {
 }
 
 #[test]
+fn any_text_stays_a_key_of_a_copied_state() {
+    let keys = json!({"__proto__": {"a": 1}, "constructor": [1], "toJSON": 1, "then": 1});
+    let first = format!("it.y = structuredClone(JSON.parse('{keys}')); it.z = it.y.__proto__");
+    let last = "it.x = [it.y, it.z === it.y.__proto__]";
+    for members in ["", IDENTITY] {
+        assert_eq!(three_steps(&first, last, members), Ok(json!([keys, true])));
+    }
+}
+
+#[test]
 fn key_leads_to_nothing_that_another_battle_uses() {
     let rules = counting(
         "start: () => ({ board: [], cell: {}, piece: new Piece(), seen: new Map() }),
