@@ -39,7 +39,7 @@ export async function trialOf({ name, place, result, outfile, calls }, games) {
     const { name: kind, message } = /** @type {Error} */ (error)
     findings.push({
       isError: false,
-      text: `random play has stopped early: ${kind === 'AbortError' ? 'a move does not return' : message}`,
+      text: `random play has stopped early: ${kind === 'AbortError' ? 'a move does not return, or this computer is busy' : message}`,
       at: [],
     })
     await worker.terminate()

@@ -103,7 +103,7 @@ test('the build warns of a game that cannot end', async () => {
 test('rules test says why a game cannot run', async () => {
   const ai = "ai: { enumerate: () => [{ move: 'go' }] }"
   for (const [game, message] of [
-    ['setup: () => ({ seen: new Set() }), moves: {}', /"seen" is an instance of Set/],
+    ['setup: () => ({ seen() {} }), moves: {}', /"seen"\s+is\s+a\s+function/],
     ["validateSetupData: () => 'no map', moves: {}", /rejects its setupData: no map/],
     [`moves: { go: ({ events }) => events.endTurn({ next: '2' }) }, ${ai}`, /moves.go of player 0 fails .*from\s+`enumerate`:.*waits\s+for\s+the\s+players\s+\["2"\]/s],
     [`moves: { go: ({ events }) => events.endGame('white') }, ${ai}`, /cannot tell who won from the gameover\s+"white"/],
