@@ -68,13 +68,14 @@ async fn guest_gets_tokens_only_when_required() {
     let node = RestTestNode::start().await;
     assert!(node.create(None).await.json()["data"].get("auth").is_none());
     let node = RestTestNode::requiring_tokens().await;
-    let created = node.create(Some("key-1")).await.json();
+    let key = Some("V1StGXR8_Z5jdHi6B-myT");
+    let created = node.create(key).await.json();
     let auth = &created["data"]["auth"];
     assert_eq!(auth["expiresIn"], 15_552_000);
     let id = &created["data"]["playerId"];
     assert_eq!(auth["player"], json!({"id": id, "isRegistered": false}));
     // A retry returns the same tokens.
-    assert_eq!(node.create(Some("key-1")).await.json(), created);
+    assert_eq!(node.create(key).await.json(), created);
 }
 
 #[tokio::test]
