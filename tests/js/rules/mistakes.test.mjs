@@ -78,5 +78,5 @@ test('a battle in which validate crashes ends as a failure, and the log names th
   await until('the second prompt', () => bob.status.choices.length > 0)
   await assert.rejects(bob.choose('wren'), { code: 'CHOICE_REFUSED' })
   assert.equal((await until('the end', () => ann.status.result)).reason, 'rules_failed')
-  await until('the log line', () => node.lines('validate()').some(line => line.includes('rules.js:7')))
+  await until('the log line', () => node.lines('a function of the rules failed').some(line => line.includes('rules.js:7')))
 })

@@ -81,7 +81,7 @@ test('a co-operative game passes its test beside the rule set of a new project',
 
 test('a placeholder of Git LFS fails the test, and a node names it and does not serve it', async t => {
   const PACKS_DIR = writeFiles({ ...PACK, 'art/king.png': POINTER })
-  await assert.rejects(testOf(PACKS_DIR), ({ stderr }) => /art\/king\.png: .*git lfs pull/.test(stderr))
+  await assert.rejects(testOf(PACKS_DIR), ({ stderr }) => /"king\.png".*git lfs pull/.test(stderr))
   const { url, node, stop } = await startServer({ PACKS_DIR })
   t.after(stop)
   const { digest } = await (await fetch(`${url}/play/api/game`)).json()
