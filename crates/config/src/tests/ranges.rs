@@ -74,7 +74,7 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
             | "DEPLOY_SECRET_PREVIOUS",
             _,
         ) => {
-            return vec!["x".repeat(32)];
+            return vec!["5d1c9f0e7b3a48c2a6e4f19b8d07c35e".into()];
         }
         ("REDIS_SENTINEL_MASTER", _) => &["mymaster"],
         ("SMTP_CA_FILE", _) => DIRS,
