@@ -159,7 +159,7 @@ table! { |d|
             StateDigest { room, number, digest: Digest([1; 32]), rebuilt: d.one_in(2) }
         })?;
         2 SaveCheckpoint = d.after().map(|(room, after)| SaveCheckpoint { room, after, bytes: d.blob() })?;
-        3 PauseClocks = d.seat().map(|(room, seat, _)| PauseClocks { room, seat, ms: d.ms() as u32 })?;
+        14 PauseClocks = d.when(!d.has_defaults() || d.one_in(5))?.seat().map(|(room, seat, _)| PauseClocks { room, seat, ms: d.ms() as u32 })?;
         2 RecordRoundTrip = d.seat().map(|(room, seat, _)| RecordRoundTrip { room, seat, ms: d.ms() as u16 })?;
         3 Spectate { session: d.free_session()?, room: d.after().map(|(room, ..)| (!d.one_in(4)).then_some(room))? };
     }

@@ -69,6 +69,11 @@
 //! | 15 | 0.7.0 | [`OfferGames`](crate::OfferGames), [`ChangeGames`](crate::ChangeGames): a cluster has several games ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | [`CreateMatch`](crate::CreateMatch), [`ChangeMatch`](crate::ChangeMatch): matches of boardgame.io games ([`DEFAULTS_LEVEL`]) |
 //! | 15 | 0.7.0 | the other safe defaults that nodes of 0.6.0 would not keep ([`DEFAULTS_LEVEL`]) |
+//! | 16 | 0.8.0 | a new scripted battle has frozen built-ins, stores the shape of its state and the failures of `validate` and `leave`, and gets its rule set's tables in order ([`SAFEGUARDS_LEVEL`]) |
+//! | 16 | 0.8.0 | [`GameChange::MakeFirst`](crate::GameChange::MakeFirst): a new cluster has its database's first game ([`SAFEGUARDS_LEVEL`]) |
+//! | 16 | 0.8.0 | [`MatchKind`](crate::MatchKind), [`MatchBudget`](crate::MatchBudget), [`RemoveMatches`](crate::RemoveMatches): a match knows whether it has a lobby, can be dealt again, and its bytes are limited ([`SAFEGUARDS_LEVEL`]) |
+//! | 16 | 0.8.0 | [`RefreshTokens`](crate::RefreshTokens), [`ClaimGuest`](crate::ClaimGuest), [`AccessChange::TokenUsed`](crate::AccessChange::TokenUsed): a request for tokens can be repeated until they are used ([`SAFEGUARDS_LEVEL`]) |
+//! | 16 | 0.8.0 | [`Protection::Renewal`](crate::Protection::Renewal); [`BeginEpoch`](crate::BeginEpoch) ends verification codes and invitations ([`SAFEGUARDS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Add a

@@ -42,7 +42,6 @@ const sing = { move: any(({ G }, text) => void G.sung.push(text)), client: false
 /** All players move at once. */
 export const Chorus = { name: 'chorus', setup: () => ({ sung: [] }), turn: { activePlayers: { all: 'any' } }, moves: { sing, whisper: { ...sing, move() {}, redact: true } } }
 
-let refusals = 0
 const always = move => ({ move, client: false, ignoreStaleStateID: true })
 
 /** Spectators get no state until `unveil`. `count` tells how often `refuse` has run in the process. */
@@ -53,8 +52,8 @@ export const Probe = {
   moves: {
     unveil: always(({ G }) => void (G.isOpen = true)),
     note: always(() => {}),
-    refuse: always(() => (refusals++, 'INVALID_MOVE')),
-    count: always(({ G }) => void (G.refusals = refusals)),
+    refuse: always(() => ((globalThis.refusals = (globalThis.refusals ?? 0) + 1), 'INVALID_MOVE')),
+    count: always(({ G }) => void (G.refusals = globalThis.refusals)),
     hang: always(() => { for (;;); }),
   },
 }
