@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use serverv2_machine::{
     Applied, CorrespondenceView, Effect, FamilyId, Issued, Machine, PlayerId, Records, Reply,
-    RoomId, Seat, SessionKey, TokenId, TokenPair,
+    RoomId, Seat, SessionKey, TokenId,
 };
 
 use crate::CheckResult;
@@ -22,7 +22,7 @@ pub(crate) struct EffectModel {
     games: BTreeSet<RoomId>,
     lost: BTreeSet<(RoomId, Seat)>,
     revoked: BTreeSet<FamilyId>,
-    issued_tokens: BTreeMap<TokenId, (PlayerId, TokenPair)>,
+    issued_tokens: BTreeMap<TokenId, (PlayerId, [TokenId; 2])>,
 }
 
 impl EffectModel {
@@ -116,13 +116,13 @@ impl EffectModel {
     }
 
     /// Checks that a token id is never issued for two different players or pairs, and that both tokens of a pair share
-    /// a family.
+    /// a family. A late retry gets the same ids with new times of expiry.
     pub(crate) fn check_issued(&mut self, applied: &Applied) -> CheckResult {
         let Ok(Reply::Issued(Issued { player, pair })) = &applied.outcome else { return Ok(()) };
         prop_assert!(pair.access != pair.refresh);
         prop_assert_eq!(pair.access.family(), pair.refresh.family());
         for token in [pair.access, pair.refresh] {
-            let issued = (player.id, *pair);
+            let issued = (player.id, [pair.access, pair.refresh]);
             prop_assert_eq!(self.issued_tokens.entry(token).or_insert(issued), &issued);
         }
         Ok(())
