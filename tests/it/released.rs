@@ -275,12 +275,12 @@ async fn what_waited_in_a_released_version_continues() {
     for stored in fixtures("waiting.json") {
         let expected = read_json(&stored.join("waiting.json"));
         for (dir, is_restored) in directories(&stored).await.into_iter().zip([false, true]) {
-            let (receiver, secret) = (Receiver::start(StatusCode::OK).await, "a".repeat(32));
-            let options = Server::with("WEBHOOK_URL", &receiver.url).env("WEBHOOK_SECRET", &secret);
-            let mut server = node_with(options.env("EXTERNAL_LOGIN_SECRET", &secret), dir);
+            let (receiver, secret) = (Receiver::start(StatusCode::OK).await, BACKEND_SECRET);
+            let options = Server::with("WEBHOOK_URL", &receiver.url).env("WEBHOOK_SECRET", secret);
+            let mut server = node_with(options.env("EXTERNAL_LOGIN_SECRET", secret), dir);
             open(&mut server, &stored, !is_restored).await;
             upgrade(&server).await;
-            assert_players_and_lists(&server, &secret, &expected).await;
+            assert_players_and_lists(&server, secret, &expected).await;
             // A restore tells the player on turn again.
             assert_webhooks(&receiver, &expected, usize::from(is_restored)).await;
             let asset = Http::get(&server, text(&expected["asset"])).send().await;

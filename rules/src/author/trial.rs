@@ -125,7 +125,7 @@ fn play(matchups: &Matchups, findings: &mut Findings<'_>) -> Result<(), Refusal>
     {
         return Err(Refusal {
             text: findings.describe(&failed.problem, Some((0, failed))),
-            is_unrated: false,
+            is_unrated: true,
         });
     }
     if let Some(misuse) = jobs.misuse.into_inner() {

@@ -525,7 +525,8 @@
         if (copies.length > 0) joined.push({ object, text, places: [first, copies[0]] });
       }
       return () => {
-        const places = joined.find(({ object, text }) => textOf(object) !== text)?.places.map(pathText);
+        const isStillShared = (/** @type {unknown} */ object) => survey(state).links.some(([path]) => valueAt(state, path) === object);
+        const places = joined.find(({ object, text }) => textOf(object) !== text && isStillShared(object))?.places.map(pathText);
         return places ? `the state has one object at ${places.join(' and at ')}, and a later step has changed it: keep an index or an id in one place, or copy the object` : null;
       };
     },

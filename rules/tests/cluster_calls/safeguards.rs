@@ -53,10 +53,10 @@ fn shared_object_keeps_its_identity_until_a_step_changes_it() {
     for members in ["", IDENTITY] {
         let found = three_steps(first, "it.x = it.players.indexOf(it.current)", members);
         assert_eq!(found, Ok(json!(1)));
-        for last in ["it.current.score += 9; it.current = null", "it.players[1].score = 9"] {
-            let lost = three_steps(first, last, members).unwrap_err();
-            assert!(lost.contains("one object at .current and at .players.1"), "{lost}");
-        }
+        let lost = three_steps(first, "it.players[1].score = 9", members).unwrap_err();
+        assert!(lost.contains("one object at .current and at .players.1"), "{lost}");
+        let last = "it.current.score += 9; it.current = null; it.x = it.players[1].score";
+        assert_eq!(three_steps(first, last, members), Ok(json!(9)));
     }
     let joins = "save: (it) => it, load: (it) => ({ ...it, current: it.players[1] })";
     let last = "it.current.score += 9; it.x = it.players[1].score";

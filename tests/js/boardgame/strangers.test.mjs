@@ -94,6 +94,17 @@ test('a player who changes seats before the first move does not know the hand of
   assert.deepEqual([cardsOf(bob).length, cardsOf(bob).filter(card => eve.flatMap(cardsOf).includes(card))], [2, []])
 })
 
+test('the only player, whose leave races a join, does not know the hand of the next holder', async () => {
+  for (let round = 0; round < 6; round += 1) {
+    const matchID = await create()
+    const seat = await sit(matchID, '1')
+    const seen = cardsOf(await open(seat))
+    const [{ credentials }] = await Promise.all([sit(matchID, '0'), call(`${matchID}/leave`, seat)])
+    // If the leave came first, the match is gone.
+    if (credentials) assert.notDeepEqual(cardsOf(await open(await sit(matchID, '1'))), seen)
+  }
+})
+
 test('a player who leaves a running match learns nothing more, and its free seat is nobody’s', async () => {
   const seats = await site.seats(server.url, 'hands')
   const [{ matchID }] = seats

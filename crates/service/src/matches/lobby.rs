@@ -306,9 +306,9 @@ impl Service {
             Err(MatchError::Unknown) => None,
             found => Some(found?),
         };
+        // Even the only player's leave needs a deal, because a join may be committed first.
         if let Some(info @ MatchInfo { row, .. }) = &info
             && (command.budget.is_some() && row.moves == 0 && row.authorise(by).is_ok())
-            && row.seats.iter().filter(|it| it.credential.is_some()).count() > 1
             && self.has_secrets(info).await?
         {
             *command.deal = Some(self.deal_again(info).await?);

@@ -1,15 +1,18 @@
-//! Fails a battle in place of a timeout if `validate` has crashed for that player, who may have been unable to move.
+//! Fails a battle in place of a timeout if `validate` has crashed for that player, and accepts no value that the server knows.
 //!
 //! A refused value is not in the Raft log. So the first crash in each prompt is committed as an empty step, from which a later
 //! owner knows of it.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
 use serverv2_machine::{Input, PerSeat, Seat};
-use serverv2_rules::{RulesCommand, RulesError};
+use serverv2_rules::form::{CHECK_MAX, EarlierChoices};
+use serverv2_rules::{BattleHandle, RulesCommand, RulesContext, RulesError};
 
 use super::ScriptedBattle;
 use super::forms::CANNOT_CHECK;
 use crate::engine::CallContext;
+use crate::engine::forms::BattleForms as _;
 use crate::engine::owned::{NoStep, PreparedStep};
 
 /// Number of crashes in one prompt that fail a battle without clocks.
@@ -51,10 +54,12 @@ impl ScriptedBattle {
         }
         let crashes = &mut self.validate_crashes;
         crashes.counts[seat] += 1;
-        if crashes.counts[seat] >= CRASHES_MAX && self.clocks.deadline(seat).is_none() {
+        let (is_due, is_stored) =
+            (crashes.counts[seat].is_multiple_of(CRASHES_MAX), crashes.is_stored[seat]);
+        if is_due && self.clocks.deadline(seat).is_none() && !self.knows_valid_value(seat) {
             return self.fail_for_crash(seat, call);
         }
-        if crashes.is_stored[seat] || !self.version.has_empty_steps() {
+        if is_stored || !self.version.has_empty_steps() {
             return Err(NoStep::NotDue);
         }
         let mut header = self.next_header(&RulesCommand::Timeout { seat: seat.index() }, call);
@@ -62,7 +67,7 @@ impl ScriptedBattle {
         self.conclude_empty(header, call)
     }
 
-    /// Returns the battle's failure if a player's time is over after a crash.
+    /// Returns the battle's failure if a player's time is over after a crash, and they may have had no move.
     pub(super) fn prepare_before_timeout(
         &mut self,
         call: CallContext,
@@ -72,8 +77,22 @@ impl ScriptedBattle {
         let is_blocked = |seat: &Seat| {
             is_late(*seat) && self.validate_crashes.has_any(*seat) && !self.clocks.has_left(*seat)
         };
-        let seat = self.pending().find(is_blocked)?;
+        let seat = self.pending().filter(is_blocked).find(|it| !self.knows_valid_value(*it))?;
         Some(self.fail_for_crash(seat, call))
+    }
+
+    /// Returns whether `validate` accepts a suggested or random value, or one of the battle's latest. The player then had a
+    /// move, and must not avoid a defeat by crashing it.
+    fn knows_valid_value(&self, seat: Seat) -> bool {
+        let Some(forms) = self.open_forms(seat, false) else { return false };
+        let is_valid = |value: &Json| {
+            let check = |rules: &mut BattleHandle, context: &RulesContext<'_>| {
+                rules.check_value(&forms, &value.to_string(), context)
+            };
+            matches!(self.query_forms(CHECK_MAX, check).0, Ok(None))
+        };
+        let EarlierChoices { own, others } = self.call_log.earlier_choices(seat.index());
+        self.random_value(seat, 0).iter().chain(&own).chain(&others).any(is_valid)
     }
 
     fn fail_for_crash(&mut self, seat: Seat, call: CallContext) -> Result<PreparedStep, NoStep> {

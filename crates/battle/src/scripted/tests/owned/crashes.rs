@@ -6,9 +6,13 @@ use super::*;
 
 const TYPO: &str = "state.wrods.no";
 
-/// Starts battles in both modes whose `validate` evaluates this for a word that begins with `!`.
+/// Starts battles in both modes whose `validate` evaluates this for a word that begins with `!`. It accepts `again` at any
+/// time, and `first` and `second` once.
 fn with_validate(body: &str, level: u32) -> [Pair; 2] {
-    let validate = format!("validate(state, seat, word) {{ if (word[0] === '!') {body} }}, end:");
+    let is_new = "['first', 'second'].includes(word) && !state.words.includes(word)";
+    let validate = format!(
+        "validate(state, seat, word) {{ if (word[0] === '!') {body}; return word === 'again' || {is_new} }}, end:"
+    );
     ["choices", "state"]
         .map(|mode| Pair::at_level(WORDS.replace("MODE", mode).replace("end:", &validate), level))
 }
@@ -56,6 +60,14 @@ fn timeout_after_a_crash_of_validate_fails_the_battle() {
         }
     }
     for mut pair in with_validate(TYPO, LENIENT_LEVEL) {
+        assert!(!pair.is_failed_by("!a") && !pair.is_failed_after(30_000));
+    }
+}
+
+#[test]
+fn crash_of_validate_saves_nobody_who_has_a_known_move() {
+    for mut pair in with_validate(TYPO, SAFEGUARDS_LEVEL) {
+        pair.play(pair.word("again"));
         assert!(!pair.is_failed_by("!a") && !pair.is_failed_after(30_000));
     }
 }
