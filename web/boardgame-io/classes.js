@@ -6,14 +6,14 @@
 import { dirname, resolve } from 'node:path'
 
 import { OWN_DIR, ownFilesOf } from './bundler.js'
-import { initialiserOf } from './lazy.js'
-import { bindingOf, declarerOf, isFunction, parseFile, usesOf } from './syntax.js'
+import { initialiserOf, memoOf } from './lazy.js'
+import { bindingOf, declarerOf, isFunction, parseFile } from './syntax.js'
 
 /** @typedef {[at: number, text: string]} Insertion */
 
 /** It is unset once the bundle has loaded. What a later call makes would not be the same in each process. */
 const LISTS = 'serverv2Lists'
-const OPENING = `var ${LISTS} = { classes: [], instances: [], variables: [], tables: [] };`
+const OPENING = `var ${LISTS} = { classes: [], instances: [], variables: [], tables: [], memos: [] }, serverv2Remember = it => (typeof it === 'object' && it && globalThis.serverv2Module?.remember?.(it), it);`
 const CLOSING = [
   `;for (const compute of ${LISTS}.tables) try { compute() } catch {}`,
   // The server freezes their prototypes.
@@ -80,9 +80,19 @@ function variableInsertions({ text, nodes }, inputs, own) {
   return [...Map.groupBy(used, ([id]) => (isFunction(id.scope) ? id.scope.body : id.scope))].flatMap(([block, variables]) => {
     if (!block.directives) return []
     const entries = variables.map(([{ name }, isSet]) => `['${name}', () => ${name}${isSet ? `, $value => ${name} = $value` : ''}]`)
-    const tables = variables.flatMap(([id, isSet]) => (isSet && initialiserOf(id, usesOf(id), it => Boolean(used.get(it)))) || [])
-    const computed = tables.map(code => ` ${LISTS}?.tables.push(() => ${code});`).join('')
-    return [[startOf(block), ` ${LISTS}?.variables.push(${entries.join(', ')});${computed}`]]
+    const isChanged = (/** @type {Node} */ it) => Boolean(used.get(it))
+    const tables = variables.flatMap(([id]) => initialiserOf(id, isChanged) ?? [])
+    const computed = tables.map(code => ` ${LISTS}?.tables.push(() => { ${code} });`).join('')
+    const memos = variables.flatMap(([id]) => {
+      const result = memoOf(id, isChanged)
+      if (!result) return []
+      return /** @type {Insertion[]} */ ([
+        [startOf(block), ` ${LISTS}?.memos.push(() => ${id.name});`],
+        [result.start, 'serverv2Remember(('],
+        [result.end, '))'],
+      ])
+    })
+    return [[startOf(block), ` ${LISTS}?.variables.push(${entries.join(', ')});${computed}`], ...memos]
   })
 }
 

@@ -12,16 +12,16 @@ import { CreateGameReducer, InitializeGame, ProcessGameConfig } from 'boardgame.
 import { countMathDraws } from './draws.js'
 import { withIds } from './ids.js'
 import { copyOf, define } from './instances.js'
+import { withoutMemos } from './memos.js'
 import { keepChanges, listModuleData, mayChangeModuleData } from './module-data.js'
 import { pack, unpack } from './pack.js'
 import { secretSeed } from './random.js'
 import { addsToState, changesSight, hiddenOf, watcherOf } from './reveals.js'
-import { changesOf, isSecretFrom } from './sealed.js'
 import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {{ G: any, ctx: Ctx, plugins: Record<string, { data: any }> }} Position */
 /** @typedef {{ position: string, playerID?: string, moveType?: string, made?: string, isFinal?: boolean }} Undo An empty position is the match's own. `made` is the reducer's action in JSON. */
-/** @typedef {{ position: string, lastId: number, _stateID: number, _undo: Undo[], _redo: Undo[], sealed?: string[] }} Match The positions are packed. `sealed` has the moves whose arguments have been secret. */
+/** @typedef {{ position: string, lastId: number, _stateID: number, _undo: Undo[], _redo: Undo[] }} Match The positions are packed. */
 /** @typedef {{ match: Match, entries: LogEntry[], gameover?: unknown }} Step */
 
 /** Moves that can be undone in a row. Each keeps a copy of G. */
@@ -119,7 +119,7 @@ export class Engine {
     positionOf(NO_MATCH)
     mayChangeModuleData()
     const problem = this.game.validateSetupData?.(setupData, numPlayers)
-    return problem === undefined ? this.#keep(...this.initialise(numPlayers, setupData)) : String(problem)
+    return problem === undefined ? this.#keep(...withoutMemos(() => this.initialise(numPlayers, setupData))) : String(problem)
   }
 
   /** Returns the reducer's first state, and the last id. @param {number} numPlayers @param {unknown} setupData */
@@ -168,53 +168,6 @@ export class Engine {
    * @returns {Step}
    */
   play(match, playerID, choice, isOffered = this.offers(choice)) {
-    const step = this.#step(match, playerID, choice, isOffered)
-    const { sealed } = match
-    const [entry] = step.entries
-    const name = entry?.action.type === 'MAKE_MOVE' && entry.action.payload.type
-    const isSecret = this.hasSecrets && name && this.#hasSecretArguments(match, step.match, playerID, choice)
-    if (isSecret) step.entries[0] = { ...entry, redact: true }
-    // A later call may repeat a secret, and so change nothing.
-    step.match.sealed = isSecret && !sealed?.includes(name) ? [...(sealed ?? []), name] : sealed
-    return step
-  }
-
-  /** Whether the log must hide a move's arguments, although the game does not say so. @param {Match} before @param {Match} after @param {string} playerID @param {Action} choice */
-  #hasSecretArguments(before, after, playerID, choice) {
-    const [name, args] = [choice.action.slice('moves.'.length), argumentsOf(choice.args)]
-    if (args.length === 0) return false
-    const start = detached(this.wholeView(positionOf(before)), after, before)
-    if (/** @type {any} */ (this.game.flow.getMove(start.ctx, name, playerID)).redact !== undefined) return false
-    if (before.sealed?.includes(name)) return true
-    const viewers = [...playersOf(start.ctx).filter(other => other !== playerID), null]
-    /** @param {unknown[]} given @param {Match} result */
-    const isSecret = (given, result) => {
-      const changes = changesOf({ ...start, ctx: null }, { ...detached(this.wholeView(positionOf(result)), result, before), ctx: null })
-      return viewers.some(viewer => {
-        const [earlier, later] = [before, result].map(match => once(() => JSON.parse(this.viewJson(match, viewer))))
-        try {
-          return isSecretFrom(given, changes, earlier, later)
-        } catch {
-          // Many a `playerView` fails for a spectator, who then gets nothing.
-          return viewer !== null
-        }
-      })
-    }
-    if (isSecret(args, after)) return true
-    // A bid of 0 or a vote of no may change nothing, so another one is tried.
-    const raised = JSON.stringify(args, (_, value) => (value === 0 ? 1 : value === false || value))
-    if (raised === JSON.stringify(args)) return false
-    try {
-      const other = this.#step(before, playerID, { ...choice, args: raised }, true).match
-      const looksTheSame = viewers.some(viewer => this.viewJson(other, viewer) === this.viewJson(after, viewer))
-      return looksTheSame && isSecret(JSON.parse(raised), other)
-    } catch {
-      return false
-    }
-  }
-
-  /** @param {Match} match @param {string} playerID @param {Action} choice @param {boolean} isOffered @returns {Step} */
-  #step(match, playerID, choice, isOffered) {
     const { action, args, stateID = match._stateID } = choice
     // A view may have changed a variable.
     mayChangeModuleData()
@@ -243,7 +196,7 @@ export class Engine {
     const made = this.#usesHidden && name !== null ? JSON.stringify(reduced) : undefined
     const drawn = drawsOf(position)
     mayChangeModuleData()
-    const [next, lastId] = this.apply(state, match.lastId, reduced)
+    const [next, lastId] = withoutMemos(() => this.apply(state, match.lastId, reduced))
     const cause = next.transients?.error?.payload
     // Later versions forbid events in hooks in which earlier ones allowed them.
     if (cause?.plugin === 'events')
@@ -260,7 +213,11 @@ export class Engine {
     // Copies of G share the module data, so a move that changes it cannot be watched.
     if (last && made && hasChangedModuleData) last.isFinal = true
     if (last && made) last.made ??= made
-    return { match: kept, entries: [...(next.deltalog ?? [])], gameover }
+    const entries = [...(next.deltalog ?? [])]
+    // No comparison of states shows that arguments are public: a sealed choice may change nothing, or equal a public value.
+    if (this.hasSecrets && move && move.redact === undefined && entries[0]?.action.type === 'MAKE_MOVE')
+      entries[0] = { ...entries[0], redact: true }
+    return { match: kept, entries, gameover }
   }
 
   /** Whether the move that an undo takes back has drawn a random number, or used what its player could not see. @param {Match} match @param {string} playerID */
@@ -336,16 +293,6 @@ export class Engine {
     const depth = !this.actions.includes('undo') || Object.keys(state.ctx.activePlayers ?? {}).length > 1 ? 0 : UNDO_MAX
     return { position, lastId, _stateID: state._stateID, _undo: state._undo.slice(-depth - 1).map(kept), _redo: state._redo.map(kept) }
   }
-}
-
-/** Copies a position if these matches have edited the module data, which it may share. @param {Position} position @param {Match[]} matches */
-const detached = (position, ...matches) => (matches.some(it => it.position.includes('"edits":')) ? copyOf(position) : position)
-
-/** @template T @param {() => T} compute @returns {() => T} */
-function once(compute) {
-  /** @type {[T] | undefined} */
-  let result
-  return () => (result ??= [compute()])[0]
 }
 
 /** @param {string} text */

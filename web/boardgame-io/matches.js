@@ -2,10 +2,10 @@
 
 /** @import { BuildResult, Plugin } from 'esbuild' */
 /** @import { Calls } from './calls.js' */
-/** @import { GameSource, ServerFile } from './server-file.js' */
+/** @import { Effect, GameSource, ServerFile } from './server-file.js' */
 
 import { accessSync, constants, existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
-import { basename, dirname, join, parse, relative, resolve, sep } from 'node:path'
+import { basename, dirname, isAbsolute, join, parse, relative, resolve, sep } from 'node:path'
 import { parseEnv } from 'node:util'
 
 import { variableAdviceFor } from './advice.js'
@@ -232,6 +232,33 @@ async function bundleGames(esbuild, source, root, { spectators, engine = 'quickj
   return games
 }
 
+/** Returns the effects whose import is no package but an alias, which the reader cannot follow. @param {typeof import('esbuild')} esbuild @param {Effect[]} effects */
+async function aliasedOf(esbuild, effects) {
+  /** @type {Set<Effect>} */
+  const aliased = new Set()
+  /** @type {Plugin['setup']} */
+  const setup = build =>
+    build.onStart(async () => {
+      for (const effect of effects) {
+        const { imported, dir } = effect
+        if (!imported || imported.startsWith('.') || isAbsolute(imported)) continue
+        const { path, external } = await build.resolve(imported, { kind: 'require-call', resolveDir: dir })
+        if (path ? !external && !/node_modules|\.json$/.test(path) : /^([#~$]|@\/)/.test(imported)) aliased.add(effect)
+      }
+    })
+  const plugins = [{ name: 'aliases', setup }]
+  await esbuild.build({
+    stdin: { contents: '' },
+    bundle: true,
+    write: false,
+    platform: 'node',
+    preserveSymlinks: true,
+    logLevel: 'silent',
+    plugins,
+  })
+  return aliased
+}
+
 /** @param {string} dir @returns {boolean} */
 const isInRepository = dir => existsSync(join(dir, '.git')) || (dirname(dir) !== dir && isInRepository(dirname(dir)))
 
@@ -297,7 +324,9 @@ export async function buildServers(paths, out, options, observer) {
     if (games.length === 0) throw new Error(`${relative('.', String(path))} has no games`)
     const ruleFiles = games.flatMap(it => it.files)
     const isInGame = (/** @type {string | undefined} */ file) => ruleFiles.some(it => it === file)
-    const effects = server.effects.filter(({ file, imported }) => !options.game && !isInGame(file) && (!imported || isInGame(imported)))
+    const suspects = server.effects.filter(({ file }) => !options.game && !isInGame(file))
+    const aliased = await aliasedOf(esbuild, suspects)
+    const effects = suspects.filter(it => !it.imported || isInGame(it.imported) || aliased.has(it))
     if (effects.length > 0) throw new Error([...new Set(effects.map(it => it.text))].join('\n'))
     const sources = sourcesIn(options.sources?.map(it => resolve(it)) ?? projectOf(root, ruleFiles), server.site, observer)
     const texts = sources.map(file => readText(file, { fatal: false }))

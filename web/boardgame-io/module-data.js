@@ -204,6 +204,9 @@ export function keepChanges() {
   return hasChanged
 }
 
+/** Whether the game has just changed anything but these objects. @param {object[]} objects */
+export const hasChangedBesides = objects => [...watched].some(it => !objects.includes(it.value) && !isCurrent(it))
+
 /** Returns the edits of the current match. @returns {Edit[]} */
 export function currentEdits() {
   keepChanges()

@@ -47,7 +47,10 @@ function encode(root, editsOf, isOutside = false, shared = new Set()) {
   let edits = []
   /** @param {number} values */
   function count(values) {
-    if ((left -= values) < 0) throw new RangeError(`the state has more than ${VALUES_MAX} values`)
+    if ((left -= values) >= 0) return
+    const edit = path[0] === 'edits' && edits[Number(path[1])]
+    const cause = edit ? `, with what the match has put in ${nameAt(edit[0])}. If that is a cache, fill it as the game loads` : ''
+    throw new RangeError(`the state has more than ${VALUES_MAX} values${cause}`)
   }
   /** Returns the placeholder, without which a key would lose its place among the others. @param {string} code */
   function note(code) {
@@ -89,7 +92,7 @@ function encode(root, editsOf, isOutside = false, shared = new Set()) {
     const number = numberOf(value, isOutside)
     if (number !== undefined) return note(`&${number}`)
     // Games leave a move's `G` or `ctx` in a variable, and never read it again.
-    if (edits.length > 0 && path.length === 4 && !isStorable(value)) return note(`?${nameAt(edits[Number(path[1])][0])}`)
+    if (edits.length > 0 && path.length === 4 && !textOf(value)) return note(`?${nameAt(edits[Number(path[1])][0])}`)
     if (isObject(value)) return object(value)
     throw unstorable(`"${path.at(-1)}" is a ${type} that was not made while the game loaded. Define it at the top level of a file`)
   }
@@ -130,12 +133,12 @@ function encode(root, editsOf, isOutside = false, shared = new Set()) {
   return shared.size > sharedBefore ? encode(root, editsOf, wasOutside, shared) : [stored, special]
 }
 
-/** @param {unknown} value */
-function isStorable(value) {
+/** Returns a variable's value as text, if it can be stored. @param {unknown} value */
+export function textOf(value) {
   try {
-    return Boolean(encode([value], () => [], true))
+    return JSON.stringify(encode([value], () => [], true))
   } catch {
-    return false
+    return undefined
   }
 }
 

@@ -4,13 +4,15 @@
 /** @import { File, Node } from './syntax.js' */
 /** @import { Evaluator } from './values.js' */
 
+import { dirname } from 'node:path'
+
 import { bare, bindingOf, changeAt, contains, isCall, isFunction, moduleOf, placeOf, textOf, usesOf, within } from './syntax.js'
 import { importOf, touchesOf } from './touches.js'
 import { Fields, Named, Unknown } from './values.js'
 
 /** @typedef {{ path: string, text: string, place: string, env?: Evaluator['env'] }} GameSource A module that exports a game or a list of them, in place of the file `path`. */
 /** @typedef {{ isError: boolean | 'deploy', text: string, flag?: string }} Finding `flag` settles it. */
-/** @typedef {{ text: string, file?: string, imported?: string }} Effect Code that may change a game, if `imported` is unset or part of one, and its `file` is not. */
+/** @typedef {{ text: string, dir: string, file?: string, imported?: string }} Effect Code that may change a game, if `imported` is unset or part of one, and its `file` is not. It is in `dir`. */
 /**
  * @typedef {object} ServerFile
  * @property {GameSource[]} games
@@ -155,14 +157,15 @@ class Reader {
       return this.#report(call, 'the server has too many files to tell its games: pass --game FILE#EXPORT', { isError: true, flag: 'game' })
     }
     const packages = parts.flatMap(it => [it.parent, ...within(it)].flatMap(part => importOf(part) ?? []))
-    for (const { node, imported } of touchesOf(values, call, games, parts)) {
+    for (const { node, imported, isLoad } of touchesOf(values, call, games, parts)) {
       let statement = node
       while (!Array.isArray(statement.parent.body)) statement = statement.parent
       const advice = "Move any change into the game's own file, or pass --game FILE#EXPORT to deploy the game as it is there"
       const text = `${placeOf(node)}: ${quote(statement)} does not run here, and may change a game. ${advice}`
-      const isPackage = imported !== undefined && packages.includes(imported)
+      const isPackage = !isLoad && imported !== undefined && packages.includes(imported)
       this.result.effects.push({
         text,
+        dir: dirname(node.file.path),
         file: node.file === call.file ? undefined : node.file.path,
         imported: isPackage ? undefined : imported,
       })

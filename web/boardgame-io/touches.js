@@ -4,18 +4,21 @@
 /** @import { Node } from './syntax.js' */
 /** @import { Evaluator } from './values.js' */
 
-import { bare, contains, declarerOf, findImport, isMember, usesOf, within } from './syntax.js'
+import { bare, contains, declarerOf, findImport, isMember, textOf, usesOf, within } from './syntax.js'
 import { Fields } from './values.js'
 
-/** @typedef {{ node: Node, imported?: string }} Touch A use of a value. It concerns a game if `imported`, a file or a package, is unset or part of one. */
+/** @typedef {{ node: Node, imported?: string, isLoad?: boolean }} Touch A use of a value, or with `isLoad` an import that is not followed. It concerns a game if `imported`, a file or a package, is unset or part of one. */
 
 /** The members of a game, or of a list of games, that hold no object. */
 const SCALARS = /^(name|minPlayers|maxPlayers|length)$/
 
 /** @param {Node} node @returns {string | undefined} */
-export function importOf(node) {
+export const importOf = node => sourceOf(node)?.value
+
+/** Returns the expression that names what a node imports. @param {Node} node @returns {Node | undefined} */
+function sourceOf(node) {
   const isLoad = node.callee?.name === 'require' || node.callee?.type === 'Import'
-  return (node.source ?? node.moduleReference?.expression ?? (isLoad ? node.arguments[0] : undefined))?.value
+  return node.source ?? node.moduleReference?.expression ?? (isLoad ? node.arguments[0] : undefined)
 }
 
 /** A key that only a run would show may be the worst. @param {Node} member */
@@ -67,7 +70,11 @@ export function touchesOf(values, call, games, parts) {
   const touches = []
   for (const node of [...values.files.values()].flatMap(it => it.nodes)) {
     const name = importOf(node)
+    // A computed name may be that of any file.
+    if (name === undefined && sourceOf(node) && !isBuilt(node) && !/\.json["'`]\)*$/.test(textOf(node))) touches.push({ node })
     if (name === undefined || node.importKind === 'type' || node.exportKind === 'type' || name.startsWith('boardgame.io')) continue
+    if (!findImport(name, node.file) && !isBuilt(node) && !parts.some(it => contains(node, it)))
+      touches.push({ node, imported: name, isLoad: true })
     let value = node
     while (value.parent.object === value || bare(value.parent) === bare(value)) value = value.parent
     const declarer = node.type.startsWith('Import') && node.specifiers ? node : value.parent.init === value && value.parent

@@ -9,27 +9,25 @@
 import { Script } from 'node:vm'
 import { parentPort, workerData } from 'node:worker_threads'
 
+import { changesOf } from './changes.js'
 import { isObject } from './instances.js'
-import { changesOf } from './sealed.js'
 import { generatorOf, load } from './trial-process.js'
 
 /** @typedef {{ isError: boolean, text: string, at: [line: number, column: number][] }} Finding `at` has places in the bundle, the best first. */
 /** @typedef {{ playerID: string, action: string, args: string, seed: number, isListed: boolean }} Move `isListed` if it is from `enumerate`. */
-/** @typedef {{ match?: Match, json?: string, isRedacted?: boolean, error?: any }} Outcome `json` has G and ctx, unless the move has failed or is refused. */
+/** @typedef {{ match?: Match, json?: string, error?: any }} Outcome `json` has G and ctx, unless the move has failed or is refused. */
 
 const MATCHES_MAX = 8
 const TRIES_MAX = 400
 /** Tries in a row that lead to no new G, after which a match is given up. */
 const IDLE_MAX = 50
-/** Other arguments that are tried for a move whose arguments are in the log. */
-const OTHERS_MAX = 3
 const QUOTE_CHARS = 80
 const NOW = Date.UTC(2027, 0)
 const UNSTORABLE = /^the state (cannot be stored|has more than)/
 const ADVICE = 'Keep what a match needs in G, as data: not in a getter, a private field, a global, or a variable of a package'
 
-/** @type {{ code: string, cpuMs: number, calls: string[] }} */
-const { code, cpuMs, calls } = workerData
+/** @type {{ code: string, cpuMs: number, calls: string[], minor: number }} */
+const { code, cpuMs, calls, minor } = workerData
 const script = new Script(code, { filename: 'rules.js' })
 const random = generatorOf(1)
 const below = (/** @type {number} */ bound) => Math.floor(random() * bound)
@@ -116,14 +114,14 @@ class Trial {
     return this.processes[this.moves.length % this.processes.length]
   }
 
-  /** @param {number} seed @param {(engine: Process['engine']) => { match: Match | string, entries?: any[] }} run @returns {Outcome} */
+  /** @param {number} seed @param {(engine: Process['engine']) => { match: Match | string }} run @returns {Outcome} */
   #outcomeOf(seed, run) {
     const { engine, parse, reset } = this.process
     reset(seed, NOW)
     try {
-      const { match, entries } = run(engine)
+      const { match } = run(engine)
       if (typeof match === 'string') return { error: new Error(match) }
-      return { match: parse(JSON.stringify(match)), json: jsonOf(engine.positionOf(match)), isRedacted: entries?.[0]?.redact }
+      return { match: parse(JSON.stringify(match)), json: jsonOf(engine.positionOf(match)) }
     } catch (error) {
       return engine.isRefusal(error) ? {} : { error: error ?? String(error) }
     }
@@ -148,10 +146,13 @@ class Trial {
       const [next, source] = [this.#play(match, move), this.#sourceOf(match, move)]
       const expected = this.original?.play(move, Boolean(next.match))
       if (!next.error) this.#compare(next.json, expected, move, source)
-      else if (move.isListed || (expected && /cannot be stored/.test(next.error.message)))
-        report(move.action, false, `${named(move)} fails: ${next.error.message ?? next.error}`, source, next.error)
+      else {
+        const isStopped = UNSTORABLE.test(next.error.message) && (move.isListed || expected !== undefined)
+        if (isStopped || move.isListed)
+          report(move.action, isStopped, `${named(move)} fails: ${next.error.message ?? next.error}`, source, next.error)
+      }
       if (!next.match) continue
-      if (engine.hasSecrets && !next.isRedacted && move.args !== '[]') this.#checkLog(now, move, next, source)
+      if (engine.hasSecrets) this.#checkName(now, move, next, source)
       const G = JSON.stringify(JSON.parse(String(next.json)).G)
       if (seen.size < seen.add(G).size) idle = 0
       this.moves.push(move)
@@ -174,20 +175,19 @@ class Trial {
     return definition?.move ?? definition
   }
 
-  /** Draws a move from `enumerate`, or else guesses its arguments. @param {Match} match @param {Move} [like] @returns {Move | undefined} */
-  #draw(match, like) {
+  /** Draws a move from `enumerate`, or else guesses its arguments. @param {Match} match @returns {Move | undefined} */
+  #draw(match) {
     const { engine } = this.process
     const position = engine.positionOf(match)
     const active = Array.from({ length: this.players }, (_, seat) => String(seat)).filter(it => engine.isActive(position, it))
     if (active.length === 0) return undefined
-    const [playerID, seed] = [like?.playerID ?? pick(active), like?.seed ?? below(2 ** 31)]
+    const [playerID, seed] = [pick(active), below(2 ** 31)]
     const moves = engine.movesOf(position, playerID).map(name => `moves.${name}`)
     const events = engine.events.filter(
       it => /\.(end(Turn|Stage|Phase)|pass)$/.test(it) && (engine.actions.includes(it) || calls.includes(it)),
     )
     const parts = partsOf(JSON.parse(jsonOf(position)).G)
-    const isLegal = (/** @type {{ action: string }} */ { action }) =>
-      like ? action === like.action : [...moves, ...events].includes(action)
+    const isLegal = (/** @type {{ action: string }} */ { action }) => [...moves, ...events].includes(action)
     /** @type {{ action: string, args: string }[]} */
     let listed = []
     try {
@@ -196,12 +196,12 @@ class Trial {
       // Only bots call it, and they are the front end's.
     }
     if (listed.length > 0 && below(8) > 0) return { ...pick(listed), playerID, seed, isListed: true }
-    const action = like?.action ?? pick(moves.length === 0 || (events.length > 0 && below(8) === 0) ? events : moves)
+    const action = pick(moves.length === 0 || (events.length > 0 && below(8) === 0) ? events : moves)
     if (!action) return undefined
     const words = Array.from(String(this.#sourceOf(match, { action, playerID })).matchAll(/"([\w -]*)"/g), ([, word]) => word)
     const guess = () =>
       pick([below(2), below(4), below(10), below(60), below(2) > 0, pick(active), [below(4)], pick(words), pick(parts), pick(parts)]) ?? 0
-    const length = like ? JSON.parse(like.args).length : action.startsWith('moves.') ? pick([0, 1, 1, 1, 2, 2, 3]) : 0
+    const length = action.startsWith('moves.') ? pick([0, 1, 1, 1, 2, 2, 3]) : 0
     return { action, args: JSON.stringify(Array.from({ length }, guess)), playerID, seed, isListed: false }
   }
 
@@ -234,36 +234,30 @@ class Trial {
     report(subject, true, `${subject}: after ${what}, ${path.join('.')} is ${ours} instead of ${theirs}. ${ADVICE}`, source)
   }
 
-  /** Looks for other arguments that only the log tells from these. @param {Outcome} before @param {Move} move @param {Outcome} after @param {unknown} source */
-  #checkLog(before, move, after, source) {
+  /** Looks for another move that only its name in the log tells from this one. @param {Outcome} before @param {Move} move @param {Outcome} after @param {unknown} source */
+  #checkName(before, move, after, source) {
     const [{ engine }, match] = [this.process, /** @type {Match} */ (before.match)]
-    if (this.#definitionOf(match, move)?.redact !== undefined) return
+    const countOf = (/** @type {Move} */ it) => Math.max(this.#sourceOf(match, it).length - (minor < 50 ? 2 : 1), 0)
+    const isPublic = (/** @type {Move} */ it) => this.#definitionOf(match, it).redact === false
+    // A game may take arguments that no board sends, and do nothing with them.
+    const effectOf = (/** @type {Outcome} */ { json }) => String(json).replace(/"(numMoves":\d+|_activePlayersNumMoves":\{[^}]*\})/g, '')
+    const isIdle = (/** @type {Outcome} */ it) => effectOf(it) === effectOf(before)
+    if (!move.action.startsWith('moves.') || isPublic(move) || isIdle(after) || JSON.parse(move.args).length < countOf(move)) return
     const others = Array.from({ length: this.players }, (_, seat) => String(seat)).filter(it => it !== move.playerID)
-    for (let count = 0; count < OTHERS_MAX; count++) {
-      const twin = this.#draw(match, move)
-      const other = twin && this.#play(match, twin)
-      if (!other?.json || unordered(other.json) === unordered(String(after.json))) continue
+    for (const name of engine.movesOf(engine.positionOf(match), move.playerID)) {
+      const twin = { ...move, action: `moves.${name}` }
+      if (twin.action === move.action || isPublic(twin) || countOf(twin) !== countOf(move)) continue
+      const other = this.#play(match, twin)
+      if (!other.json || isIdle(other) || unordered(other.json) === unordered(String(after.json))) continue
+      const viewOf = (/** @type {Outcome} */ it, /** @type {string} */ id) => engine.viewJson(/** @type {Match} */ (it.match), id)
       try {
-        if (
-          !others.some(
-            id => engine.viewJson(/** @type {Match} */ (other.match), id) === engine.viewJson(/** @type {Match} */ (after.match), id),
-          )
-        )
-          continue
+        if (!others.some(id => viewOf(other, id) === viewOf(after, id))) continue
       } catch {
         continue
       }
-      // A game may take arguments that no board sends, and do nothing with them.
-      const { lost } = changesOf(JSON.parse(String(after.json)), JSON.parse(other.json))
-      const isReal = move.isListed || lost.some(it => JSON.parse(move.args).includes(it.value))
-      const text = `other players cannot tell ${named(move)} from ${named(/** @type {Move} */ (twin))} on their boards, but can in their log`
-      if (isReal)
-        return report(
-          move.action,
-          true,
-          `${text}. Give the move \`redact: true\`, or \`redact: false\` if its arguments are public`,
-          source,
-        )
+      const text = `other players cannot tell ${move.action} from ${twin.action} on their boards, but read the name in their log`
+      const advice = 'Make them one move with the choice as an argument, or give one `redact: false` if the choice is public'
+      return report(move.action, true, `${text}. ${advice}`, source)
     }
   }
 }

@@ -18,15 +18,15 @@ const HEAP_MB = 1_024
 
 /**
  * Returns what random play finds, each with its place in the source.
- * @param {{ name: string, place: string, result: import('esbuild').BuildResult, outfile: string, calls: object }} built
+ * @param {{ name: string, place: string, result: import('esbuild').BuildResult, outfile: string, calls: object, minor: number }} built
  * @param {number} games How many the deployment has.
  * @returns {Promise<{ isError: boolean, text: string }[]>}
  */
-export async function trialOf({ name, place, result, outfile, calls }, games) {
+export async function trialOf({ name, place, result, outfile, calls, minor }, games) {
   const [code, map] = [outfile, `${outfile}.map`].map(path => String(result.outputFiles?.find(it => it.path === path)?.text))
   const cpuMs = Math.max(CPU_MS / games, CPU_MS_MIN)
   const worker = new Worker(new URL('trial-play.js', import.meta.url), {
-    workerData: { code, cpuMs, calls: Object.keys(calls) },
+    workerData: { code, cpuMs, calls: Object.keys(calls), minor },
     resourceLimits: { maxOldGenerationSizeMb: HEAP_MB },
     execArgv: [],
   })

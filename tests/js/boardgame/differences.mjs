@@ -61,6 +61,6 @@ export const DIFFERENCES = {
   'a seat is connected while any of its sockets is': { manual: /`isConnected`/ },
   'only the actions and events that a game offers are taken, and for the authenticated seat': { manual: /events/ },
   // ../rules/boardgame-io-matches.test.mjs
-  'the log hides the arguments of a move that has acted out of sight': { manual: /out of sight/ },
+  "with playerView, the log hides a move's arguments unless it has redact: false": { manual: /unless it has `redact: false`/ },
   'a spectator gets no state that shows a secret': { manual: /--spectators/ },
 }

@@ -24,9 +24,10 @@ export const Market = {
   validateSetupData: data => (data?.isBad ? 'Die Würfel fehlen' : undefined),
   setup: (first, setupData) => ({ ...market.setup(first), said: [], tone: TONES[0], setupData }),
   moves: {
-    ...market.moves,
-    say,
-    interject: { move: retort, client: false, ignoreStaleStateID: true },
+    polish: { ...market.moves.polish, redact: false },
+    buy: { ...market.moves.buy, redact: false },
+    say: { move: say, redact: false },
+    interject: { move: retort, client: false, redact: false, ignoreStaleStateID: true },
     fail: { move: () => JSON.parse('no JSON'), client: false },
   },
 }

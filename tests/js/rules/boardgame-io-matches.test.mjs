@@ -268,6 +268,38 @@ test('a table that a game computes on first use is not stored, unless it depends
   assert.ok(match.state.position.length < 1000)
 })
 
+test('caches of any size are not stored', async () => {
+  const game = `const [TEXT, STEPS] = [Array.from({ length: 60000 }, (_, at) => at).join(' '), [1, 2]]
+    const words = new Set(), cache = new Map(), sums = {}, rows = new Map(), odds = []
+    let effects, isReady = false
+    function isWord(word) { if (words.size === 0) for (const it of TEXT.split(' ')) words.add(it); return words.has(word) }
+    function effect(name) { if (!effects) { effects = {}; for (const step of STEPS) effects['add' + step] = G => { G.sum += step } } return effects[name] }
+    function odd(at) { if (!isReady) { for (let it = 1; it < 999; it += 2) odds.push(it); isReady = true } return odds[at] }
+    function paths(a, b) { const key = a + ':' + b; if (!cache.has(key)) cache.set(key, Array(500).fill(a + b)); return cache.get(key) }
+    function sum(n) { if (n in sums) return sums[n]; const result = n && n + sum(n - 1); sums[n] = result; return result }
+    function row(n) { const found = rows.get(n); if (found) return found; const made = Array(500).fill(n); rows.set(n, made); return made }
+    export default { setup: () => ({ sum: row(0)[0] }), moves: { look({ G }, at) { effect('add2')(G); G.facts = [isWord('7'), odd(at), paths(at, 1)[0], sum(at), row(at)[0]] } } }`
+  for (const server of [SERVER, SERVER.replace("import game from './game.js'", "const game = require('./game.js').default")]) {
+    const match = await started({ 'game.js': game, 'server.js': server })
+    await match.send(0, 'MAKE_MOVE', 'look', [2])
+    assert.deepEqual((await match.send(0, 'MAKE_MOVE', 'look', [3])).views[0].G, { sum: 4, facts: [true, 7, 4, 6, 3] })
+    assert.doesNotMatch(match.state.position, /edits/)
+  }
+})
+
+test("a match's data that looks like a cache is stored", async () => {
+  const play = await alternating(`const hands = new Map(), owners = {}, names = {}, seen = new Map(), counts = {}, deck = [], NAMES = ['bob', 'ann']
+    function handOf(id) { if (!hands.has(id)) hands.set(id, new Set()); return hands.get(id) }
+    const ownerOf = (place, player) => (owners[place] ??= player)
+    const take = list => list.pop()
+    const nameOf = id => (names[id] ??= take(NAMES))
+    function isNew(word) { if (seen.has(word)) return false; seen.set(word, true); return true }
+    function count(word) { return (counts[word] = (counts[word] ?? 0) + 1) }
+    function draw() { if (deck.length === 0) deck.push(1, 2, 3); return deck.pop() }
+    export default { moves: { look({ G }, at) { G.facts = [handOf(0).add(at).size, ownerOf('mill', at), nameOf(0), isNew('a'), count('a'), draw()] } } }`)
+  assert.deepEqual((await play([['look', 1], ['look', 2]])).G.facts, [2, 1, 'ann', false, 2, 2])
+})
+
 test("any text is a key of players' data, and none reaches another match", async () => {
   const play = await alternating(`class Pawn { static reach() { return 1 } static size = 2; step() { return 3 } }
     const CARD = { effect: () => 4, tags: [] }
@@ -347,32 +379,20 @@ test('a game that needs Intl is not built for QuickJS', async () => {
   assert.deepEqual((await buildSite(dir, { engine: 'node-26' })).games, ['1'])
 })
 
-test('the log hides the arguments of a move that has acted out of sight, and keeps the others', async () => {
-  const game = `export default {
-    setup: () => ({ players: { 0: { bid: 0, hand: ['ace', 'two', 'six'], pile: [] } }, secret: { deck: ['ten'], ayes: 0 }, table: [], pawn: 0 }),
-    playerView: ({ G: { secret, players, ...G }, playerID }) => ({ ...G, players: playerID === '0' ? players : {} }),
-    moves: {
-      bid({ G }, coins) { G.players[0].bid = coins },
-      scaled({ G }, { coins }) { G.players[0].bid = 10 * coins; G.pawn = 1 },
-      vote({ G }, isFor) { if (isFor) G.secret.ayes++ },
-      discard({ G }, at) { G.players[0].pile.push(...G.players[0].hand.splice(at, 1)) },
-      open: { redact: false, move({ G }, coins) { G.players[0].bid = coins } },
-      play({ G }, at) { G.table.push(...G.players[0].hand.splice(at, 1, G.secret.deck.pop())) },
-      walk({ G }, to) { G.pawn = to; G.players[0].hand.push(G.secret.deck.pop()) },
-      say() {},
-    } }`
-  const match = await started({ 'game.js': game })
-  const first = match.state
-  async function isHidden(...moves) {
-    let answer
-    match.state = first
-    for (const [name, arg] of moves) answer = await match.send(0, 'MAKE_MOVE', name, [arg])
-    assert.deepEqual(answer.log[0].action.payload.args, [moves.at(-1)[1]])
-    return answer.redacted?.[0].action.payload.args === null
+test("with playerView, the log shows a move's arguments to others only if it has redact: false", async () => {
+  const game = view => `export default { setup: () => ({ secret: { fails: 0, bid: null }, left: 13 }), ${view} moves: {
+    play({ G }, card) { if (card === 'fail') G.secret.fails++ },
+    bid({ G }, card) { G.secret.bid = card; G.left-- },
+    open: { redact: false, move({ G }, card) { G.secret.bid = card } },
+  } }`
+  const moves = [['play', ['success']], ['play', []], ['bid', [12]], ['open', [7]]]
+  for (const [view, expected] of [['playerView: ({ G }) => ({ left: G.left }),', [null, null, null, [7]]], ['', moves.map(it => it[1])]]) {
+    const match = await started({ 'game.js': game(view) })
+    for (const [at, [name, args]] of moves.entries()) {
+      const { log, redacted = log } = await match.send(0, 'MAKE_MOVE', name, args)
+      assert.deepEqual([log, redacted].map(it => it[0].action.payload.args), [args, expected[at]], name)
+    }
   }
-  for (const move of [['bid', 7], ['bid', 0], ['scaled', { coins: 1 }], ['vote', true], ['vote', false], ['discard', 1]]) assert.ok(await isHidden(move), String(move))
-  assert.ok(await isHidden(['bid', 7], ['bid', 7]))
-  for (const move of [['open', 7], ['play', 0], ['play', 1], ['walk', 4], ['say', 'ace'], ['say', 0]]) assert.ok(!(await isHidden(move)), String(move))
 })
 
 test('a step that has got a hint from a secret cannot be undone, but one beside a count can', async () => {

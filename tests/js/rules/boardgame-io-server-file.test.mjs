@@ -98,6 +98,8 @@ test('code that may change a game stops the build', async () => {
     'game.js': "import { cards } from './cards.js'; export default { name: 'count', setup: () => ({ cards }), moves: { wait() {} } }",
     'harden.js': "import game from './game.js'\nexport const harden = () => { game.playerView = hide }",
     'patch.js': "\nrequire('./game.js').default.playerView = hide",
+    'package.json': '{ "imports": { "#patch": "./patch.js" } }',
+    'jsconfig.json': '{ "compilerOptions": { "paths": { "@app/*": ["./*"] } } }',
   }
   for (const [text, place = 'server.js:2', games = '[game]'] of [
     ['for (const it of [game]) it.playerView = hide'],
@@ -108,6 +110,9 @@ test('code that may change a game stops the build', async () => {
     ["import { load } from './cards.js'; await load()"],
     ["import { harden } from './harden.js'; const isDone = harden()", 'harden.js:2'],
     ["require('./patch.js')", 'patch.js:2'],
+    ["require('#patch')"],
+    ["import '@app/patch'"],
+    ["require('./' + 'patch.js')"],
   ]) await assert.rejects(read(`${text}\nServer({ games: ${games} })`, files), ({ message }) => message.startsWith(`${place}: `) && message.includes('may change a game'), text)
   const { games, warnings } = await read(`import { PORT } from './cards.js'; import './cards.js'; import { start } from './monitor.js'
     const games = [game], options = { games }

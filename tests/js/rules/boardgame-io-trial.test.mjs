@@ -16,17 +16,22 @@ test('a game that plays differently once it is stored is refused, with the line 
   await assert.rejects(deployed(game), /^Error: game.js:4: ids: a match that is stored differs.*moves.make.*G.made.1 is 1 instead of 2/)
 })
 
-test('a closure in the first state is refused, and one that a move makes gets a warning', async () => {
+test('a closure in the first state or from a move is refused', async () => {
   await assert.rejects(deployed('export default { moves: { wait() {} },\nsetup: () => ({ score() {} }) }'), /game.js:2: .*no match can start.*"score" is a function/)
-  const { warnings } = await deployed('export default { moves: {\narm({ G }) { G.trap = () => 1 } } }')
-  assert.match(String(warnings), /^game.js:2: default: moves.arm.* fails.*"trap" is a function/)
+  await assert.rejects(deployed('export default { moves: {\narm({ G }) { G.trap = () => 1 } } }'), /game.js:2: default: moves.arm.* fails.*"trap" is a function/)
 })
 
-test('a secret that only the log would show is refused', async () => {
-  const game = redact => `export default { setup: () => ({ vote: 'no' }), playerView: () => ({}), moves: {
-    vote: { ${redact} move({ G }, vote) { G.vote = vote === 'yes' ? vote : 'no' } } } }`
-  await assert.rejects(deployed(game('')), /game.js:2: .*cannot tell moves.vote\("no".*`redact: true`/)
-  assert.deepEqual((await deployed(game('redact: true,'))).warnings, [])
+test("a sealed choice that a move's name would show is refused", async () => {
+  const game = redact => `export default { setup: () => ({ ayes: 0 }), playerView: () => ({}), turn: { maxMoves: 1 }, moves: {
+    voteYes({ G }) { G.ayes++ }, voteNo: { ${redact} move() {} } } }`
+  for (const redact of ['', 'redact: true,']) await assert.rejects(deployed(game(redact)), /game.js:2: .*cannot tell moves.vote\w+ from moves.vote.*as an argument/)
+  assert.deepEqual((await deployed(game('redact: false,'))).warnings, [])
+})
+
+test('a variable that grows too large for a match is refused by its name', async () => {
+  const game = `const history = []
+    export default { moves: { wait({ G }) { G.count = history.push(Array(30000).fill(0)) } } }`
+  await assert.rejects(deployed(game), /game.js:2: .*more than 50000 values.* in history/)
 })
 
 test('ids that a package draws in advance are no difference, and a game that cannot be tried gets a warning', async () => {

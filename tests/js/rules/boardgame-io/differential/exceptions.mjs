@@ -32,7 +32,7 @@ export const EXCEPTIONS = {
     },
   },
   sealed: {
-    text: 'A move that has acted out of sight is [redacted](#the-log), also without `redact`.',
+    text: 'With `playerView`, a move is [redacted](#the-log) unless it has `redact: false`.',
     remove(ours, theirs) {
       for (const [at, entry] of theirs.log.entries()) {
         const own = ours.log[at]
