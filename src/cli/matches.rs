@@ -31,9 +31,11 @@ pub(super) fn command() -> Command {
         duration("idle", "Those in which nobody has joined or moved for this long, as in 7d."),
         duration("created-within", "Those that were created within this time, as in 2h."),
         option("min-bytes", "BYTES", "Those of at least this size.")
+            .hide_short_help(true)
             .value_parser(value_parser!(u64)),
-        switch("ended", "ended", "Those that have ended."),
+        switch("ended", "ended", "Those that have ended.").hide_short_help(true),
         option("address", "IP", "Those that were created from this address.")
+            .hide_short_help(true)
             .value_parser(value_parser!(IpAddr)),
         switch("dry-run", "dry-run", "Count the matches, and delete none."),
     ];

@@ -18,12 +18,13 @@ const CLUSTER_BYTES_DEFAULT: u64 = 4_096 * MIB;
 /// Raft log, so by default they get an eighth of the smallest disk.
 fn limits(disks: &[DiskSpace], cluster: Option<u64>, address: Option<u64>) -> MatchBudget {
     let least = |of: fn(&DiskSpace) -> u64| disks.iter().map(of).min();
-    let cluster = cluster.or(least(|it| it.total_bytes / 8)).unwrap_or(CLUSTER_BYTES_DEFAULT);
+    let cluster =
+        cluster.or_else(|| least(|it| it.total_bytes / 8)).unwrap_or(CLUSTER_BYTES_DEFAULT);
     let game_bytes = cluster / 2;
     // Other data may have taken the room, and one address must not raise the space alarm.
     let spare = least(|it| it.free_bytes.saturating_sub(it.reserve_bytes) / 8).unwrap_or(u64::MAX);
     let address_bytes =
-        address.unwrap_or(ADDRESS_BYTES_MAX.min(game_bytes / 4).min(spare.max(MIB)));
+        address.unwrap_or_else(|| ADDRESS_BYTES_MAX.min(game_bytes / 4).min(spare.max(MIB)));
     // The other half of the reserve is for the running battles.
     let is_full = disks.iter().any(|it| it.free_bytes < it.reserve_bytes / 2);
     let cluster_bytes = if is_full { 0 } else { cluster };

@@ -132,7 +132,6 @@ async fn stop_clocks(exchange: Arc<Exchange>, room: RoomId, mut finished: onesho
             Some((room.coordinator, room.has_started() && !room.is_suspended()))
         });
         match state.value {
-            None => return,
             Some((_, false)) => {}
             Some((owner, true)) if owner == cluster.node() => {
                 if cluster.propose(SuspendBattle::new(room, false), None).await.is_ok() {
@@ -142,7 +141,7 @@ async fn stop_clocks(exchange: Arc<Exchange>, room: RoomId, mut finished: onesho
                     return;
                 }
             }
-            Some(_) => return,
+            _ => return,
         }
     }
 }
