@@ -92,14 +92,6 @@ async function finish(pair) {
   await Promise.all(pair.map((player, at) => player.hears('roomClosed', from[at])))
 }
 
-/** Returns the rating with which a player waits. @param {Node} node @param {Writer} player @param {string} [game] */
-async function rating(node, player, game) {
-  await player.ok('joinMatchmaking', { team: null, game })
-  const { tickets } = await node.operate('queue', 'explain', player.id)
-  await player.ok('cancelMatchmaking')
-  return tickets[0].rating
-}
-
 test('a request gets the game that it or its connection names, and never another', async t => {
   const node = await start(t, { PACKS_DIR: packsOf('acorns', 'beetles') })
   assert.deepEqual(await games(node), ['acorns*', 'beetles'])

@@ -64,7 +64,7 @@ test('nothing but assets is served', async () => {
 
 test('rules test fails for what is left out', async () => {
   const errors = dir => serverv2('rules', 'test', dir, '--battles', '1', '--seed', '1').then(() => 'it passes', it => it.stderr)
-  assert.match(await errors(withAssets({ 'art/page.html': '', 'art/sheet.json': '{}' })), /missing:\n  the asset "page.html" is left out[^\n]*\n$/)
+  assert.match(await errors(withAssets({ 'art/page.html': '', 'art/sheet.json': '{}' })), /missing:\n {2}the asset "page.html" is left out[^\n]*\n$/)
   assert.match(await errors(withAssets({ 'art/notes.txt': Buffer.alloc(25 * MIB) })), /the limit is 24 MiB/)
   const linked = withAssets({ 'art/card.png': 'x' })
   symlinkSync(join(linked, 'rules.js'), join(linked, 'art/link.png'))
