@@ -275,7 +275,8 @@ async fn what_waited_in_a_released_version_continues() {
     for stored in fixtures("waiting.json") {
         let expected = read_json(&stored.join("waiting.json"));
         for (dir, is_restored) in directories(&stored).await.into_iter().zip([false, true]) {
-            let (receiver, secret) = (Receiver::start(StatusCode::OK).await, BACKEND_SECRET);
+            let receiver = Receiver::start(StatusCode::OK).await;
+            let secret = "5d1c7e0b93a84f26b7c1e9d3a05f4872";
             let options = Server::with("WEBHOOK_URL", &receiver.url).env("WEBHOOK_SECRET", secret);
             let mut server = node_with(options.env("EXTERNAL_LOGIN_SECRET", secret), dir);
             open(&mut server, &stored, !is_restored).await;
