@@ -51,8 +51,8 @@ export const Probe = {
   setup: () => ({ isOpen: false }),
   playerView: ({ G, playerID }) => (playerID === null && !G.isOpen ? JSON.parse('no JSON') : G),
   moves: {
-    unveil: always(({ G }) => void (G.isOpen = true)),
-    note: always(() => {}),
+    unveil: { ...always(({ G }) => void (G.isOpen = true)), redact: false },
+    note: { ...always(() => {}), redact: false },
     refuse: always(() => ((globalThis.refusals = (globalThis.refusals ?? 0) + 1), 'INVALID_MOVE')),
     count: always(({ G }) => void (G.refusals = globalThis.refusals)),
     hang: always(() => { for (;;); }),
