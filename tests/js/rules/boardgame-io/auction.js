@@ -34,7 +34,7 @@ export default {
     activePlayers: { all: 'bidding' },
     stages: {
       bidding: { moves: { bid: { move: bid, redact: true, client: false } } },
-      waiting: { moves: { sigh: ({ G }) => void (G.sighs += 1) } },
+      waiting: { moves: { sigh: { move: ({ G }) => void (G.sighs += 1), redact: false } } },
     },
     endIf: ({ G }) => G.players[0].bid !== undefined && G.players[1].bid !== undefined,
     onEnd: context => (context.G.lot === undefined ? undefined : settle(context)),
